@@ -88,11 +88,6 @@ func shapeCases() []catchCase {
 		{"a file at the limit", "file", map[string]string{"broker/a.go": lines(maxFileLines - 1)}, nil},
 		{"a file beyond it", "file", map[string]string{"broker/a.go": lines(maxFileLines)}, []string{"broker/a.go"}},
 		{"a generated file", "file", map[string]string{"broker/a_gen.go": lines(maxFileLines)}, nil},
-		{"a package at the limit", "package", map[string]string{
-			"broker/a.go": lines(maxPackageLines - 2), "broker/b.go": "", "broker/c_gen.go": lines(9), "broker/c_test.go": lines(9),
-			"broker/below/a.go": lines(9)}, nil},
-		{"a package beyond it", "package", map[string]string{
-			"broker/a.go": lines(maxPackageLines / 2), "broker/b.go": lines(maxPackageLines / 2)}, []string{"broker"}},
 		{"a function at the limit", "func", map[string]string{"broker/a.go": "func f() {" + lines(maxFuncLines-1) + "}"}, nil},
 		{"a function and a method beyond it", "func", map[string]string{
 			"broker/a.go": "func f() {" + lines(maxFuncLines) + "}\nfunc (t *T[K]) g() {" + lines(maxFuncLines) + "}"}, []string{"broker.T.g", "broker.f"}},

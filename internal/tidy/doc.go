@@ -7,7 +7,7 @@
 //
 //   - imports follow lattice.txt; what is not listed there is forbidden
 //   - a package has one doc comment and a name that says what it is for
-//   - files, functions and packages stay short
+//   - files and functions stay short
 //   - internal/core is deterministic: no clock, randomness, files, network, goroutines, channels, locks
 //   - no package holds mutable state in package-level variables
 //   - the process (exit, environment, flags, signals) belongs to cmd and internal/cli/...

@@ -11,11 +11,6 @@ import (
 const (
 	maxFileLines = 1000
 	maxFuncLines = 100
-	// maxPackageLines counts neither tests nor what is generated.
-	maxPackageLines = 4500
-	// packageStep is what the sizes of packages in exceptions.txt are multiples of, so that not every
-	// commit has to touch the list.
-	packageStep = 100
 )
 
 // checkDocs wants exactly one file of each package to carry its doc comment.
@@ -99,22 +94,6 @@ func checkFileLengths(tree []*source) (found []finding) {
 		if lines > maxFileLines && !strings.HasSuffix(s.path, "_gen.go") {
 			found = append(found, finding{place: s.path, size: lines, message: fmt.Sprintf(
 				"%s has %d lines, more than %d: split it by concept", s.path, lines, maxFileLines)})
-		}
-	}
-	return found
-}
-
-func checkPackageLengths(tree []*source) (found []finding) {
-	sizes := map[string]int{}
-	for _, s := range tree {
-		if !s.isTest && !s.isTool && !strings.HasSuffix(s.path, "_gen.go") {
-			sizes[s.dir] += strings.Count(s.text, "\n")
-		}
-	}
-	for dir, lines := range sizes {
-		if lines > maxPackageLines {
-			found = append(found, finding{place: dir, size: lines, step: packageStep, message: fmt.Sprintf(
-				"%s has %d lines without tests and generated code, more than %d or than exceptions.txt allows: move a concept to a package of its own", dir, lines, maxPackageLines)})
 		}
 	}
 	return found

@@ -31,11 +31,10 @@ type source struct {
 }
 
 // finding is one place that breaks a rule. place identifies it in exceptions.txt; size is 0 unless the
-// rule is about a size, and then what it measured. With a step, the size that is listed is the measured one
-// rounded up to the next multiple of step.
+// rule is about a size, and then what it measured.
 type finding struct {
 	rule, place string
-	size, step  int
+	size        int
 	message     string
 }
 

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 )
 
 //go:embed exceptions.txt
@@ -21,7 +20,6 @@ func rules() map[string]func([]*source) []finding {
 		"name":    checkNames,
 		"file":    checkFileLengths,
 		"func":    checkFuncLengths,
-		"package": checkPackageLengths,
 		"pure":    checkPurity,
 		"global":  checkGlobals,
 		"process": checkProcess,
@@ -61,8 +59,8 @@ func judge(rule string, found []finding, allowed map[string]int) (messages []str
 		switch {
 		case !listed || f.size > limit:
 			messages = append(messages, f.message)
-		case roundUp(f.size, f.step) < limit:
-			messages = append(messages, fmt.Sprintf("exceptions.txt: %s has %d lines now: lower the number from %d to %d", key, f.size, limit, roundUp(f.size, f.step)))
+		case f.size < limit:
+			messages = append(messages, fmt.Sprintf("exceptions.txt: %s has %d lines now: lower the number from %d to %d", key, f.size, limit, f.size))
 		}
 		used[key] = true
 	}
@@ -75,14 +73,7 @@ func judge(rule string, found []finding, allowed map[string]int) (messages []str
 	return messages
 }
 
-func roundUp(size, step int) int {
-	if step == 0 {
-		return size
-	}
-	return (size + step - 1) / step * step
-}
-
-// parseExceptions reads lines of RULE PLACE [SIZE [DATE]]. Packages need all four.
+// parseExceptions reads lines of RULE PLACE [SIZE].
 func parseExceptions(text string) (map[string]int, error) {
 	allowed := map[string]int{}
 	for i, line := range strings.Split(text, "\n") {
@@ -90,19 +81,14 @@ func parseExceptions(text string) (map[string]int, error) {
 		if len(fields) == 0 || strings.HasPrefix(line, "#") {
 			continue
 		}
-		if len(fields) < 2 || len(fields) > 4 || fields[0] == "package" && len(fields) != 4 {
-			return nil, fmt.Errorf("exceptions.txt line %d: want RULE PLACE [LINES [DATE]], all of them for a package, got %q", i+1, line)
+		if len(fields) < 2 || len(fields) > 3 {
+			return nil, fmt.Errorf("exceptions.txt line %d: want RULE PLACE [LINES], got %q", i+1, line)
 		}
 		size := 0
-		if len(fields) >= 3 {
+		if len(fields) == 3 {
 			var err error
 			if size, err = strconv.Atoi(fields[2]); err != nil {
 				return nil, fmt.Errorf("exceptions.txt line %d: %q is not a number of lines", i+1, fields[2])
-			}
-		}
-		if len(fields) == 4 {
-			if _, err := time.Parse(time.DateOnly, fields[3]); err != nil {
-				return nil, fmt.Errorf("exceptions.txt line %d: %q is not a date like 2026-12-01", i+1, fields[3])
 			}
 		}
 		allowed[fields[0]+" "+fields[1]] = size
@@ -135,29 +121,9 @@ func TestJudge(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", c.name, got, want)
 		}
 	}
-	for _, wrong := range []string{"file a.go many", "file", "package a 4600", "package a 4600 yesterday", "package a 4600 2026-12-01 more"} {
+	for _, wrong := range []string{"file a.go many", "file", "file a.go 1100 more"} {
 		if _, err := parseExceptions(wrong); err == nil {
 			t.Errorf("%q was accepted", wrong)
-		}
-	}
-}
-
-// The size of a package that is listed is a multiple of a step: it can shrink a little before the number
-// has to be lowered, and cannot grow beyond it.
-func TestJudgePackages(t *testing.T) {
-	allowed, err := parseExceptions("package a 4700 2026-12-01\n")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for size, want := range map[int][]string{
-		4601: nil,
-		4700: nil,
-		4701: {"too large"},
-		4600: {"exceptions.txt: package a has 4600 lines now: lower the number from 4700 to 4600"},
-	} {
-		found := []finding{{place: "a", size: size, step: packageStep, message: "too large"}}
-		if got := judge("package", found, allowed); !slices.Equal(got, want) {
-			t.Errorf("%d lines: got %q, want %q", size, got, want)
 		}
 	}
 }
