@@ -39,7 +39,7 @@ prepare() {
   dir=$(node_dir "$port")
   rm -rf "$dir"; mkdir -p "$dir/log"
   : > "$dir/env.conf"; echo '[rabbitmq_management,rabbitmq_consistent_hash_exchange,rabbitmq_random_exchange,rabbitmq_recent_history_exchange'"${WARREN_RABBITMQ_PLUGINS:+,$WARREN_RABBITMQ_PLUGINS}]." > "$dir/enabled_plugins"
-  printf 'loopback_users.guest = true\nlog.console = false\nmanagement.tcp.ip = 127.0.0.1\nmanagement.tcp.port = %s\n' \
+  printf 'loopback_users.guest = true\nlog.console = false\ndistribution.listener.interface = 127.0.0.1\nmanagement.tcp.ip = 127.0.0.1\nmanagement.tcp.port = %s\n' \
     $((port + 15000)) > "$dir/rabbitmq.conf"
   echo WARRENPEERS > "$dir/.erlang.cookie"; chmod 400 "$dir/.erlang.cookie" # one for all: a cluster needs it
 }
