@@ -15,6 +15,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -53,6 +54,7 @@ type Client struct {
 	timeout        time.Duration
 	http           *http.Client
 	flag           string
+	beforeChange   func() error
 }
 
 // New returns a client. It does not send a request yet. Its error says what is wrong with
@@ -94,6 +96,13 @@ func (c *Client) As(user, password string) *Client {
 	other.user, other.password = user, password
 	return &other
 }
+
+// BeforeChange makes the client call check before its first request that may change something. If check fails, the
+// request is not sent.
+func (c *Client) BeforeChange(check func() error) { c.beforeChange = sync.OnceValue(check) }
+
+// User returns the name with which the client logs in.
+func (c *Client) User() string { return c.user }
 
 // StatusError is an answer with a status that means failure.
 type StatusError struct {
@@ -141,6 +150,16 @@ type Request struct {
 // Send sends a request. It decodes the answer into out, or copies it there if out is a
 // *[]byte. If out is nil, it ignores the answer, since many successful answers are empty.
 func (c *Client) Send(ctx context.Context, in Request, out any) error {
+	if in.Method != http.MethodGet && c.beforeChange != nil {
+		if err := c.beforeChange(); err != nil {
+			return &NotSentError{err}
+		}
+	}
+	if in.Query.Has("dry-run") {
+		if err := c.knowsDryRuns(ctx); err != nil {
+			return &NotSentError{err}
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	answer, err := c.ask(ctx, in)
@@ -170,6 +189,22 @@ func (c *Client) Send(ctx context.Context, in Request, out any) error {
 		return c.explain(fmt.Errorf("the answer to /api%s cannot be read: %w", in.Path, err))
 	}
 	return nil
+}
+
+// NotSentError says why a request was not sent. The broker is unchanged.
+type NotSentError struct{ error }
+
+func (e *NotSentError) Unwrap() error { return e.error }
+
+// ErrNoDryRun is the reason for not sending a dry run to a RabbitMQ, which ignores the parameter.
+var ErrNoDryRun = errors.New("RabbitMQ has no dry run, and would make the change: nothing was sent")
+
+func (c *Client) knowsDryRuns(ctx context.Context) error {
+	about, err := c.Overview(ctx)
+	if err == nil && about.Warren == "" {
+		return ErrNoDryRun
+	}
+	return err
 }
 
 // ask sends a request. The caller has to close the body of the answer.

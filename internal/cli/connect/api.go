@@ -20,6 +20,8 @@ const (
 	APIEnv = "WARREN_API"
 	// The usual ports of the management API.
 	managementPort, managementTLSPort = 15672, 15671
+	// The usual ports of AMQP.
+	amqpPort, amqpTLSPort = 5672, 5671
 )
 
 // API is the flag for the management API of a broker, in addition to its AMQP address.
@@ -49,7 +51,7 @@ func (a *API) AddFlags(cmd *cobra.Command, usage string) {
 func (a *API) OnHost(host string) { a.host = host }
 
 // Client returns nil without --api. The virtual host is taken from the AMQP URL. Client
-// does not connect to that URL.
+// connects to that URL only before a change, see guard.
 func (a *API) Client(cmd *cobra.Command, to *Target) (*mgmtclient.Client, amqp.URI, error) {
 	_, uri, err := to.Address(cmd)
 	if err != nil {
@@ -83,11 +85,22 @@ func (a *API) AlwaysClient(cmd *cobra.Command, to *Target) (*mgmtclient.Client, 
 
 // open makes a client for an API. place says where the address comes from.
 func (a *API) open(cmd *cobra.Command, to *Target, uri amqp.URI, address, place string) (*mgmtclient.Client, error) {
-	tlsConfig, err := to.TLSConfig(cmd, strings.HasPrefix(address, "https://"), "https:// URL with --api")
+	if err := to.checkAPI(cmd, uri); err != nil {
+		return nil, err
+	}
+	c, err := to.openAPI(cmd, uri, address, place)
+	if err == nil {
+		a.guard(cmd, to, uri, c)
+	}
+	return c, err
+}
+
+func (t *Target) openAPI(cmd *cobra.Command, uri amqp.URI, address, place string) (*mgmtclient.Client, error) {
+	tlsConfig, err := t.TLSConfig(cmd, strings.HasPrefix(address, "https://") || uri.Scheme == "amqps", "https:// URL with --api")
 	if err != nil {
 		return nil, err
 	}
-	c, err := mgmtclient.New(mgmtclient.Config{URL: address, User: uri.Username, Password: uri.Password, Timeout: to.Timeout, TLS: tlsConfig})
+	c, err := mgmtclient.New(mgmtclient.Config{URL: address, User: uri.Username, Password: uri.Password, Timeout: t.Timeout, TLS: tlsConfig})
 	if err != nil {
 		return nil, command.Usagef(cmd, "%s is %s", place, err)
 	}

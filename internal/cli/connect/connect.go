@@ -26,6 +26,8 @@ const (
 	// URLEnv names the broker if --url is not given. DefaultURL applies if neither is.
 	URLEnv     = "AMQP_URL"
 	DefaultURL = "amqp://guest:guest@localhost:5672/"
+	// PasswordEnv has the password for a URL that names only a user.
+	PasswordEnv = "AMQP_PASSWORD"
 
 	// EndGrace is how long an interrupted command waits for the broker's answers to what
 	// it has already sent.
@@ -41,11 +43,13 @@ type Target struct {
 	TLSKey      string
 	TLSName     string // the name to expect in the certificate, "" for the host of the URL
 	TLSInsecure bool
+	CheckAPI    string // a management API that has to be this broker's
 }
 
 // AddFlags adds the flags of a connection.
 func (t *Target) AddFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVarP(&t.URL, "url", "u", "", "broker to connect to, amqp:// or amqps:// (default $AMQP_URL, else "+DefaultURL+")")
+	cmd.Flags().StringVar(&t.CheckAPI, "check-api", "", "do nothing unless the broker is the one with this management API, such as http://localhost:15672")
 	t.AddConnectionFlags(cmd)
 }
 
@@ -72,7 +76,10 @@ type Client struct {
 // Resolve determines the broker's address and the TLS configuration for it.
 func (t *Target) Resolve(cmd *cobra.Command) (raw string, uri amqp.URI, tlsConfig *tls.Config, err error) {
 	if raw, uri, err = t.Address(cmd); err == nil {
-		tlsConfig, err = t.TLSConfig(cmd, uri.Scheme == "amqps", "amqps:// URL, this one is "+uri.Scheme+"://")
+		tlsConfig, err = t.TLSConfig(cmd, uri.Scheme == "amqps" || strings.HasPrefix(t.CheckAPI, "https://"), "amqps:// URL, this one is "+uri.Scheme+"://")
+	}
+	if err == nil {
+		err = t.checkAPI(cmd, uri)
 	}
 	return raw, uri, tlsConfig, err
 }
@@ -90,6 +97,7 @@ func (t *Target) Address(cmd *cobra.Command) (raw string, uri amqp.URI, err erro
 	if raw == "" {
 		raw = DefaultURL
 	}
+	raw = withPassword(raw)
 	uri, err = amqp.ParseURI(raw)
 	if err != nil {
 		// The parser's own error repeats the URL, including the password.
@@ -108,6 +116,19 @@ func (t *Target) Open(cmd *cobra.Command) (*Client, error) {
 		return nil, err
 	}
 	address := DisplayAddress(uri)
+	conn, err := amqp.DialConfig(raw, t.config(cmd, tlsConfig))
+	if err != nil {
+		return nil, t.cannotConnect(cmd.Context(), uri, tlsConfig, err)
+	}
+	c := &Client{Conn: conn, Address: address, connClosed: conn.NotifyClose(make(chan *amqp.Error, 1))}
+	if err := c.ReopenChannel(); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (t *Target) config(cmd *cobra.Command, tlsConfig *tls.Config) amqp.Config {
 	cfg := amqp.Config{Properties: amqp.NewConnectionProperties(), TLSClientConfig: tlsConfig}
 	cfg.Properties.SetClientConnectionName(cmd.CommandPath())
 	cfg.Dial = func(network, addr string) (net.Conn, error) {
@@ -119,16 +140,7 @@ func (t *Target) Open(cmd *cobra.Command) (*Client, error) {
 		}
 		return conn, conn.SetDeadline(time.Now().Add(t.Timeout)) // the client library removes the deadline after the login
 	}
-	conn, err := amqp.DialConfig(raw, cfg)
-	if err != nil {
-		return nil, t.cannotConnect(cmd.Context(), uri, tlsConfig, err)
-	}
-	c := &Client{Conn: conn, Address: address, connClosed: conn.NotifyClose(make(chan *amqp.Error, 1))}
-	if err := c.ReopenChannel(); err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return c, nil
+	return cfg
 }
 
 // ReopenChannel replaces the channel, because every refused operation closes it.
@@ -168,6 +180,8 @@ func (t *Target) cannotConnect(ctx context.Context, uri amqp.URI, config *tls.Co
 	var dns *net.DNSError
 	var unknown *tls.CertificateVerificationError
 	switch {
+	case errors.Is(err, amqp.ErrCredentials) && uri.Username != "guest" && uri.Password == "guest": // the library's default
+		return fmt.Errorf("%w; put the password in the URL or in $%s", short, PasswordEnv)
 	case ctx.Err() != nil, errors.As(err, &dns), errors.As(err, &unknown), errors.Is(err, amqp.ErrCredentials):
 		return short
 	case errors.As(err, &server) && server.Server, errors.As(err, &errno) && !errors.Is(err, syscall.ECONNRESET):
