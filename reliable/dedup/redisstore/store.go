@@ -21,6 +21,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -50,11 +51,42 @@ func New(client redis.UniversalClient, o Options) *Store {
 	return &Store{client: client, prefix: o.Prefix, now: o.Now}
 }
 
-// CheckServer returns an error if the server may evict records early. Call it once when the program
-// starts.
+// CheckServer returns an error if a server may evict records early, or cannot be asked. It asks all
+// shards of a ring, and all nodes of a cluster, including the replicas, which may take over. Call it
+// once when the program starts.
 func (s *Store) CheckServer(ctx context.Context) error {
+	sharded, ok := s.client.(interface {
+		ForEachShard(context.Context, func(context.Context, *redis.Client) error) error
+	})
+	if !ok {
+		return checkEviction(ctx, s.client)
+	}
+	var mu sync.Mutex // the shards are asked at the same time
+	var errs []error
+	asked := 0
+	err := sharded.ForEachShard(ctx, func(ctx context.Context, shard *redis.Client) error {
+		err := checkEviction(ctx, shard)
+		mu.Lock()
+		defer mu.Unlock()
+		asked++
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", shard.Options().Addr, err))
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("redis: cannot list the shards: %w", err)
+	}
+	// A ring leaves out the shards that it takes for down, and uses them again when they are back.
+	if ring, ok := s.client.(*redis.Ring); ok && asked < len(ring.Options().Addrs) {
+		errs = append(errs, fmt.Errorf("only %d of the ring's %d shards are up and could be asked", asked, len(ring.Options().Addrs)))
+	}
+	return errors.Join(errs...)
+}
+
+func checkEviction(ctx context.Context, server redis.Cmdable) error {
 	const setting = "maxmemory-policy"
-	answer, err := s.client.ConfigGet(ctx, setting).Result()
+	answer, err := server.ConfigGet(ctx, setting).Result()
 	if err != nil {
 		return fmt.Errorf("the server does not say what its %s is; make sure that it is noeviction: %w", setting, err)
 	}
