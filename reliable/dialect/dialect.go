@@ -60,10 +60,20 @@ func (d Dialect) Bind(statement string) string {
 }
 
 // ServerMicros returns an SQL expression for the server's time in microseconds since 1970, or NULL
-// if the database has no server.
+// if the database has no server. Its value changes while a statement runs, so Postgres does not
+// search an index for it: see [Dialect.StatementMicros].
 func (d Dialect) ServerMicros() string {
 	if d == Postgres {
 		return "CAST(extract(epoch from clock_timestamp()) * 1000000 AS bigint)"
+	}
+	return "NULL"
+}
+
+// StatementMicros is like [Dialect.ServerMicros], for the time at which the statement began. It can
+// be the bound of a search in an index.
+func (d Dialect) StatementMicros() string {
+	if d == Postgres {
+		return "CAST(extract(epoch from statement_timestamp()) * 1000000 AS bigint)"
 	}
 	return "NULL"
 }

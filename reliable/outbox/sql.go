@@ -14,6 +14,7 @@ import (
 
 	"github.com/warrenmq/warren/reliable/dialect"
 	"github.com/warrenmq/warren/reliable/internal/commit"
+	"github.com/warrenmq/warren/reliable/internal/tables"
 )
 
 const (
@@ -92,16 +93,11 @@ func New(db *sql.DB, d dialect.Dialect, o Options) (*Outbox, error) {
 	return &Outbox{db: db, dialect: d, o: o, sql: newStatements(d, o.Table), owner: rand.Text()}, nil
 }
 
-// CreateTable creates the outbox's tables and indexes if they are missing.
+// CreateTable creates the outbox's tables and indexes if they are missing. If they exist, it only
+// reads, and no transaction waits for it. Any number of programs may call it at the same time.
 func (b *Outbox) CreateTable(ctx context.Context) error {
-	list, err := Schema(b.dialect, b.o.Table)
-	if err != nil {
-		return err
-	}
-	for _, statement := range list {
-		if _, err := b.db.ExecContext(ctx, statement); err != nil {
-			return b.wrap(err)
-		}
+	if err := tables.Create(ctx, b.db, b.dialect, parts(b.dialect, b.o.Table)); err != nil {
+		return b.wrap(err)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/reliable/dialect"
+	"github.com/warrenmq/warren/reliable/internal/tables"
 )
 
 // Schema returns the statements that create the outbox's tables and indexes, for programs that
@@ -18,14 +19,21 @@ func Schema(d dialect.Dialect, table string) ([]string, error) {
 	if err := dialect.Check(d, table); err != nil {
 		return nil, err
 	}
+	return tables.Statements(parts(d, table)), nil
+}
+
+func parts(d dialect.Dialect, table string) []tables.Part {
 	seq, bytes := "bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY", "bytea"
 	if d == dialect.SQLite {
 		seq, bytes = "integer PRIMARY KEY AUTOINCREMENT", "blob"
 	}
-	index := table[strings.IndexByte(table, '.')+1:]
-	list := []string{
-		`CREATE TABLE IF NOT EXISTS ` + table + ` (
-	seq         ` + seq + `,
+	rows := tables.Part{Exists: fmt.Sprintf(`SELECT count(*) >= %d FROM %s_lanes`, lanes, table)}
+	for lane := range lanes {
+		rows.Create = append(rows.Create, fmt.Sprintf(`INSERT INTO %s_lanes (lane) VALUES (%d) ON CONFLICT (lane) DO NOTHING`, table, lane))
+	}
+	return []tables.Part{
+		tables.Table(d, table, `(
+	seq         `+seq+`,
 	id          text    NOT NULL,
 	key         text    NOT NULL,
 	lane        integer NOT NULL,
@@ -33,25 +41,22 @@ func Schema(d dialect.Dialect, table string) ([]string, error) {
 	routing_key text    NOT NULL,
 	properties  text    NOT NULL,
 	headers     text    NOT NULL,
-	body        ` + bytes + ` NOT NULL,
+	body        `+bytes+` NOT NULL,
 	deliver_at  bigint  NOT NULL,
 	added_at    bigint  NOT NULL,
 	due_at      bigint  NOT NULL,
 	attempts    integer NOT NULL DEFAULT 0,
 	last_error  text    NOT NULL DEFAULT ''
-)`,
-		`CREATE INDEX IF NOT EXISTS ` + index + `_due ON ` + table + ` (lane, due_at, seq)`,
-		`CREATE INDEX IF NOT EXISTS ` + index + `_failed ON ` + table + ` (key, seq) WHERE attempts > 0`,
-		`CREATE TABLE IF NOT EXISTS ` + table + `_lanes (
+)`),
+		tables.Index(d, table, "_due", "(lane, due_at, seq)"),
+		tables.Index(d, table, "_failed", "(key, seq) WHERE attempts > 0"),
+		tables.Table(d, table+"_lanes", `(
 	lane  integer PRIMARY KEY,
 	owner text   NOT NULL DEFAULT '',
 	until bigint NOT NULL DEFAULT 0
-)`,
+)`),
+		rows,
 	}
-	for lane := range lanes {
-		list = append(list, fmt.Sprintf(`INSERT INTO %s_lanes (lane) VALUES (%d) ON CONFLICT (lane) DO NOTHING`, table, lane))
-	}
-	return list, nil
 }
 
 // statements are the statements of an outbox. Parameter 1 is the time, or NULL for the server's.
@@ -73,7 +78,7 @@ func newStatements(d dialect.Dialect, table string) statements {
 		inLane = "?3 = 0 AND " // a single relay has all lanes
 	}
 	// A row is ready if it is due, and no earlier row with the same key has failed.
-	const ready = `o.due_at <= {now} AND (o.key = '' OR NOT EXISTS
+	const ready = `o.due_at <= {start} AND (o.key = '' OR NOT EXISTS
 	(SELECT 1 FROM {table} AS f WHERE f.attempts > 0 AND f.key = o.key AND f.seq < o.seq))`
 	const take = `
 SELECT o.seq, o.id, o.key, o.exchange, o.routing_key, o.properties, o.headers, o.body, o.deliver_at, o.added_at, o.attempts
@@ -82,14 +87,17 @@ FROM {table} AS o WHERE `
 	fill := func(text string) string {
 		text = strings.ReplaceAll(text, "{ready}", ready)
 		return d.Bind(strings.NewReplacer("{table}", table, "{lanes}", fmt.Sprint(lanes),
+			"{start}", "COALESCE(CAST(?1 AS bigint), "+d.StatementMicros()+")",
 			"{now}", "COALESCE(CAST(?1 AS bigint), "+d.ServerMicros()+")").Replace(text))
 	}
 	return statements{
 		add: fill(`
 INSERT INTO {table} (id, key, lane, exchange, routing_key, properties, headers, body, deliver_at, added_at, due_at)
 VALUES (?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, CAST(?10 AS bigint), {now}, CAST(?10 AS bigint))`),
+		// It asks for each lane's first row in the order of the index. For EXISTS, the planner may read all rows.
 		lock: fill(`
-SELECT l.lane FROM {table}_lanes AS l WHERE EXISTS (SELECT 1 FROM {table} AS o WHERE o.lane = l.lane AND {ready})
+SELECT l.lane FROM {table}_lanes AS l
+WHERE (SELECT o.seq FROM {table} AS o WHERE o.lane = l.lane AND {ready} ORDER BY o.due_at, o.seq LIMIT 1) IS NOT NULL
 ORDER BY (l.lane - CAST(?2 AS integer) + {lanes}) % {lanes} LIMIT 1 FOR UPDATE OF l SKIP LOCKED`),
 		own:       fill(`UPDATE {table}_lanes SET owner = ?2, until = ?3 WHERE lane = 0 AND (owner = ?2 OR until <= ?1)`),
 		disown:    fill(`UPDATE {table}_lanes SET until = 0 WHERE lane = 0 AND owner = ?2`),

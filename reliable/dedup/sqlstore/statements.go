@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/reliable/dialect"
+	"github.com/warrenmq/warren/reliable/internal/tables"
 )
 
 // Schema returns the statements that create the table and its index, for programs that manage their
@@ -12,13 +13,16 @@ func Schema(d dialect.Dialect, table string) ([]string, error) {
 	if err := dialect.Check(d, table); err != nil {
 		return nil, err
 	}
+	return tables.Statements(parts(d, table)), nil
+}
+
+func parts(d dialect.Dialect, table string) []tables.Part {
 	withoutRowID := ""
 	if d == dialect.SQLite {
 		withoutRowID = " WITHOUT ROWID"
 	}
-	index := table[strings.IndexByte(table, '.')+1:] + "_keep"
-	return []string{
-		`CREATE TABLE IF NOT EXISTS ` + table + ` (
+	return []tables.Part{
+		tables.Table(d, table, `(
 	consumer    text    NOT NULL,
 	id          text    NOT NULL,
 	generation  integer NOT NULL,
@@ -28,9 +32,9 @@ func Schema(d dialect.Dialect, table string) ([]string, error) {
 	lease_until bigint  NOT NULL,
 	keep_until  bigint  NOT NULL,
 	PRIMARY KEY (consumer, id)
-)` + withoutRowID,
-		`CREATE INDEX IF NOT EXISTS ` + index + ` ON ` + table + ` (keep_until)`,
-	}, nil
+)`+withoutRowID),
+		tables.Index(d, table, "_keep", "(keep_until)"),
+	}
 }
 
 // statements are the statements of a store. They implement the rules of dedup.Record. Parameter 1
@@ -45,13 +49,17 @@ type statements struct {
 }
 
 func newStatements(d dialect.Dialect, table string) statements {
-	forUpdate := ""
+	const expired = `FROM {table} WHERE keep_until <= {start} ORDER BY keep_until LIMIT ?2`
+	purge := `DELETE FROM {table} WHERE (consumer, id) IN (SELECT consumer, id ` + expired + `)`
 	if d == dialect.Postgres {
-		// The lock makes sure that none of the rows has just been claimed again.
-		forUpdate = " FOR UPDATE SKIP LOCKED"
+		// The lock makes sure that none of the rows has just been claimed again. They are deleted by
+		// their addresses, because for a join the planner may read the whole table. In a table with
+		// partitions an address is not unique, so the time is checked again.
+		purge = `DELETE FROM {table} WHERE keep_until <= {now} AND ctid = ANY (ARRAY (SELECT ctid ` + expired + ` FOR UPDATE SKIP LOCKED))`
 	}
 	fill := func(text string) string {
-		return d.Bind(strings.NewReplacer("{table}", table, "{for update}", forUpdate,
+		return d.Bind(strings.NewReplacer("{table}", table,
+			"{start}", "COALESCE(CAST(?1 AS bigint), "+d.StatementMicros()+")",
 			"{now}", "COALESCE(CAST(?1 AS bigint), "+d.ServerMicros()+")").Replace(text))
 	}
 	// excluded.keep_until minus the time to keep the record is the current time, which is the same
@@ -79,8 +87,6 @@ WHERE consumer = ?2 AND id = ?3`),
 		complete: fill(strings.ReplaceAll(change, "{set}", "done = true, lease_until = 0") + "(done OR lease_until <> 0)"),
 		release: fill(strings.ReplaceAll(change, "{set}", "generation = CAST(?6 AS integer), attempt = CAST(?7 AS integer), lease_until = 0") +
 			"NOT done AND (lease_until <> 0 OR generation = CAST(?6 AS integer) AND attempt = CAST(?7 AS integer))"),
-		purge: fill(`
-DELETE FROM {table} WHERE keep_until <= {now} AND (consumer, id) IN
-	(SELECT consumer, id FROM {table} WHERE keep_until <= {now} ORDER BY keep_until LIMIT ?2{for update})`),
+		purge: fill(purge),
 	}
 }

@@ -27,6 +27,7 @@ import (
 
 	"github.com/warrenmq/warren/reliable/dedup"
 	"github.com/warrenmq/warren/reliable/dialect"
+	"github.com/warrenmq/warren/reliable/internal/tables"
 )
 
 const (
@@ -88,16 +89,11 @@ func New(db *sql.DB, d dialect.Dialect, o Options) (*Store, error) {
 	return s, nil
 }
 
-// CreateTable creates the table and its index if they are missing.
+// CreateTable creates the table and its index if they are missing. If they exist, it only reads, and
+// no handler waits for it. Any number of programs may call it at the same time.
 func (s *Store) CreateTable(ctx context.Context) error {
-	list, err := Schema(s.dialect, s.table)
-	if err != nil {
-		return err
-	}
-	for _, statement := range list {
-		if _, err := s.db.ExecContext(ctx, statement); err != nil {
-			return s.wrap(err)
-		}
+	if err := tables.Create(ctx, s.db, s.dialect, parts(s.dialect, s.table)); err != nil {
+		return s.wrap(err)
 	}
 	return nil
 }
