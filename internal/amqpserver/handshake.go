@@ -91,7 +91,7 @@ func serverProperties(is status.Identity, cluster string) amqp.Table {
 	for _, name := range []string{
 		"publisher_confirms", "exchange_exchange_bindings", "basic.nack", "consumer_cancel_notify",
 		"connection.blocked", "consumer_priorities", "authentication_failure_close", "per_consumer_qos",
-		"direct_reply_to",
+		"direct_reply_to", "warren.move",
 	} {
 		caps = append(caps, amqp.Field{Key: name, Value: true})
 	}

@@ -3,6 +3,7 @@ package connection
 import (
 	"sync/atomic"
 
+	"github.com/warrenmq/warren/internal/amqp"
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/session"
 	"github.com/warrenmq/warren/internal/core/status"
@@ -12,7 +13,7 @@ import (
 )
 
 // Channel is one open channel. Only the connection's reader goroutine calls its methods, apart from
-// those of engine.Channel.
+// those of engine.PublishSink.
 type Channel struct {
 	*engine.Publisher
 	conn   *Conn
@@ -46,7 +47,7 @@ type Channel struct {
 	lastQueue string // the last queue declared on this channel
 }
 
-// Number implements engine.Channel.
+// Number is the channel's number in its connection.
 func (ch *Channel) Number() uint16 { return ch.target.Channel }
 
 // OpenChannel opens the channel with that number, which must not be open.
@@ -56,7 +57,7 @@ func (c *Conn) OpenChannel(id uint16) *Channel {
 		target:    message.Target{Channel: id, FrameMax: c.info.FrameMax},
 		consumers: make(map[string]*Consumer),
 	}
-	ch.Publisher = c.NewPublisher(ch)
+	ch.Publisher = c.NewPublisher(ch, id)
 	c.Out.mu.Lock()
 	c.channels[id] = ch
 	c.Out.mu.Unlock()
@@ -138,8 +139,11 @@ func (ch *Channel) Qos(prefetch uint16, global bool) {
 	w.Finish()
 }
 
-// Confirm implements engine.Channel.
-func (ch *Channel) Confirm(outcomes []session.Outcome) (open bool) {
+// CommitTx is tx.commit; see engine.Publisher.CommitTx.
+func (ch *Channel) CommitTx(onOk func()) *amqp.Error { return ch.Publisher.CommitTx(ch.Settled, onOk) }
+
+// Confirmed implements engine.PublishSink.
+func (ch *Channel) Confirmed(outcomes []engine.Outcome) (open bool) {
 	o := ch.conn.Out
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -150,7 +154,9 @@ func (ch *Channel) Confirm(outcomes []session.Outcome) (open bool) {
 		return true
 	}
 	before := len(o.buf)
-	for _, x := range outcomes {
+	for len(outcomes) > 0 {
+		var x session.Confirm
+		x, outcomes = session.NextConfirm(outcomes)
 		o.buf = wire.AppendConfirm(o.buf, ch.target.Channel, x.Seq, x.Multiple, x.Nack)
 	}
 	o.held.Add(int64(len(o.buf) - before))

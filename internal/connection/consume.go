@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/engine"
@@ -229,7 +230,11 @@ func (ch *Channel) Consume(r Consume) *amqp.Error {
 	if r.Queue == engine.DirectReplyTo {
 		return ch.consumeReply(r)
 	}
-	q, err := ch.findQueue(r.Queue)
+	find := ch.findQueue
+	if v, _ := r.Args.Get(message.MoveHeader); v == true && !r.NoAck {
+		find = ch.conn.FindQueueToMove // also the queue in which an exchange delays messages
+	}
+	q, err := find(r.Queue)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/engine/memory"
 	"github.com/warrenmq/warren/internal/engine/queues"
@@ -44,7 +45,7 @@ func (ch *Channel) setReply(has bool, tag string) {
 	ch.hasReply, ch.replyTag = has, tag
 }
 
-// Reply implements engine.Channel. It sends a direct reply to the client that waits for it. The
+// Reply implements engine.PublishSink. It sends a direct reply to the client that waits for it. The
 // reply is lost if the channel is closed or the client does not read (at most once). The
 // publisher's confirm does not depend on that.
 func (ch *Channel) Reply(m queues.Message) {
@@ -59,8 +60,12 @@ func (ch *Channel) Reply(m queues.Message) {
 	ch.sent(m, before)
 }
 
-// Return implements engine.Channel.
-func (ch *Channel) Return(m queues.Message) {
+// Returned implements engine.PublishSink. It sends basic.return.
+func (ch *Channel) Returned(_ uint64, why status.Result, m queues.Message) {
+	text := "NO_ROUTE"
+	if why == status.Duplicate {
+		text = "DUPLICATE"
+	}
 	o := ch.conn.Out
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -68,7 +73,7 @@ func (ch *Channel) Return(m queues.Message) {
 		return
 	}
 	before := len(o.buf)
-	o.buf = m.Record.AppendReturn(o.buf, ch.target, amqp.NoRoute, "NO_ROUTE")
+	o.buf = m.Record.AppendReturn(o.buf, ch.target, amqp.NoRoute, text)
 	ch.sent(m, before)
 }
 

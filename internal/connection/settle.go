@@ -120,7 +120,7 @@ func (ch *Channel) take(tag uint64, multiple bool, what queues.Decision) ([]queu
 	return list, nil
 }
 
-// Settled implements engine.Channel. It gives back the channel's own credit for settled deliveries.
+// Settled gives back the channel's own credit for settled deliveries.
 // A consumer's credit comes back when they are settled, under the queue's lock.
 func (ch *Channel) Settled(list []queues.Out) {
 	n := int32(0)

@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/warrenmq/warren/internal/core/session"
 	"github.com/warrenmq/warren/internal/core/status"
+	"github.com/warrenmq/warren/internal/engine/queues"
 )
 
 // All confirms are sent from here. The publishes of a batch wait for one position in the log, and are
@@ -82,17 +84,36 @@ func (e *Engine) releaseOrAwait(p *Publisher, durable session.Position) {
 	}
 }
 
+// Missed implements queues.Publisher.
+func (p *Publisher) Missed(it *queues.Publish) {
+	result := it.Result()
+	returned := it.Move != nil && result != status.Refused || it.Mandatory && result == status.Unroutable
+	if result == status.Unroutable {
+		p.countUnroutable(returned)
+	}
+	if returned {
+		p.sink.Returned(it.Seq, result, it.Returned())
+	}
+	if it.Seq > 0 || p.tx != nil && result == status.Refused {
+		p.miss(it.Seq, result)
+	}
+}
+
+func (p *Publisher) miss(seq uint64, result status.Result) {
+	p.missed = session.AppendOutcome(p.missed, Outcome{First: seq, Last: seq, Result: result})
+}
+
 // closeBatch registers the position that the batch's publishes wait for, and confirms at once those
 // that are already durable. It returns what the channel was waiting for at that time.
 func (p *Publisher) closeBatch(pos session.Position) (f flushed) {
 	p.inBatch = false
-	slices.Sort(p.nacks)
+	slices.SortFunc(p.missed, func(a, b Outcome) int { return cmp.Compare(a.First, b.First) })
 	p.confirmMu.Lock()
 	f.pipelined = p.confirms.Waiting()
-	p.confirms.Wait(pos, p.nacks)
+	p.confirms.Wait(pos, p.missed)
 	f.unconfirmed = p.confirms.Open()
 	p.confirmMu.Unlock()
-	p.nacks = p.nacks[:0]
+	p.missed = p.missed[:0]
 	p.c.e.releaseOrAwait(p, p.c.e.durable())
 	return f
 }
@@ -111,5 +132,5 @@ func (p *Publisher) release(durable session.Position) (more bool) {
 	if len(p.outcomes) == 0 && !more {
 		return false
 	}
-	return p.ch.Confirm(p.outcomes) && more
+	return p.sink.Confirmed(p.outcomes) && more
 }

@@ -28,32 +28,31 @@ func (p *Publisher) publishOnce(it *queues.Publish, r *route) (done bool, err *a
 	c.flushPublishes(true) // what was published before comes first
 	c.waitRoom()
 	if p.confirming.Load() {
-		it.Seq = p.confirms.Next()
-		p.joinBatch()
+		it.Seq = p.confirms.Last() + 1 // it gets this number at the end, so that no flush on the way confirms it
 	}
 	var stop []*topology.Exchange
-	for again := false; r.err == nil; list = queues.Sightings(r.dedup, it.Rec.Props(), now) {
-		known, arrived := p.enqueueOnce(*it, r, list)
+	for again := false; r.err == nil; list = queues.Sightings(r.dedup, it.Rec.Props(), now) { // else the exchange has just been deleted
+		known, arrived := p.enqueueOnce(it, r, list)
 		if arrived || len(known) == 0 && (again || len(r.queues)+len(r.delayed) == 0) {
-			if !arrived && len(stop) == 0 {
-				p.countUnroutable(it.Mandatory)
-				if it.Mandatory {
-					p.ch.Return(it.Message())
-				}
-			}
-			return true, nil
+			break
 		}
 		again = len(known) == 0 // its queues have just been deleted
 		stop = append(stop, known...)
 		r = p.routeAnew(&c.Worker, it, stop...)
 	}
-	return true, nil // the exchange has just been deleted
+	if it.Seq > 0 {
+		p.confirms.Next()
+		p.joinBatch()
+	}
+	p.answer(it)
+	return true, nil
 }
 
 // enqueueOnce puts a message into its queues, unless exchanges know it already, which it returns then.
-func (p *Publisher) enqueueOnce(it queues.Publish, r *route, list []queues.Sighting) (known []*topology.Exchange, arrived bool) {
+func (p *Publisher) enqueueOnce(of *queues.Publish, r *route, list []queues.Sighting) (known []*topology.Exchange, arrived bool) {
 	c, w := p.c, &p.c.Worker
-	r, later := p.delay(&it, r)
+	it := *of // another route may treat it differently
+	r, later := p.routeToWait(&it, r)
 	if r.keepAll {
 		it.Keep()
 	}
@@ -64,9 +63,10 @@ func (p *Publisher) enqueueOnce(it queues.Publish, r *route, list []queues.Sight
 	if arrived {
 		c.counters.routed += uint64(len(r.queues))
 		if len(later) > 0 {
-			c.enqueueLater(later, it, r.delayMillis)
+			c.delayCopies(later, &it, r.delayMillis)
 		}
 	}
+	of.Include(&it)
 	return known, arrived
 }
 

@@ -147,7 +147,7 @@ func New(c Config) (*Engine, error) {
 	e.rt = queues.New(queues.Config{Clock: c.Clock, Logger: c.Logger, MemoryLimitBytes: c.MemoryLimitBytes, Owner: owner{e}, NodeName: c.NodeName, ConsumerTimeout: c.ConsumerTimeout,
 		Types: queues.Types{topology.Classic: queues.Classic{}, topology.Quorum: queues.Quorum{}, topology.Stream: e.streams}})
 	e.events = e.newFeed()
-	e.replies.byToken = make(map[string]Channel)
+	e.replies.byToken = make(map[string]PublishSink)
 	if c.Disk != nil {
 		e.rt.Restore()
 		err := e.openDisk(c)

@@ -29,7 +29,7 @@ func (p *Publisher) trace(it *queues.Publish, r *route) {
 	}
 	client := c.conn.Client()
 	t := message.Trace{
-		Node: c.e.rt.NodeName, VHost: c.vh.name, Connection: client.Connection, Channel: p.ch.Number(), User: c.user, Keys: it.Rec.Keys(),
+		Node: c.e.rt.NodeName, VHost: c.vh.name, Connection: client.Connection, Channel: p.channel, User: c.user, Keys: it.Rec.Keys(),
 	}
 	if traced, err := t.Published(it.Rec, names); err == nil {
 		c.Worker.PublishLater(c.vh, traced, it.BodyBytes, it.Blob)

@@ -8,6 +8,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/session"
+	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/engine/counts"
 	"github.com/warrenmq/warren/internal/engine/queues"
@@ -107,9 +108,9 @@ func (p *Publisher) publish(rec message.Record, props *amqp.PropsView, mandatory
 		if done, err := p.publishOnce(&it, r); done {
 			return err
 		}
-		r, later = p.delay(&it, r)
+		r, later = p.routeToWait(&it, r)
 	}
-	if p.upload != nil && (len(r.queues) > 0 || mandatory || len(r.replies) > 0 || r.traced) {
+	if p.upload != nil && (len(r.queues) > 0 || mandatory || it.Move != nil || len(r.replies) > 0 || r.traced) {
 		if err := p.finishUpload(&it, len(r.queues) > 0 || r.traced); err != nil {
 			return p.refuseUpload(err)
 		}
@@ -122,11 +123,10 @@ func (p *Publisher) publish(rec message.Record, props *amqp.PropsView, mandatory
 	}
 	c.counters.routed += uint64(len(r.queues) + len(r.replies))
 	if len(r.replies) > 0 {
-		it.Mandatory = false // it counts as routed, whatever happens in its queues
 		sendReplies(r.replies, &it)
 	}
 	if len(later) > 0 {
-		c.enqueueLater(later, it, r.delayMillis)
+		c.delayCopies(later, &it, r.delayMillis)
 	}
 	if len(r.queues) > 0 {
 		// This has to come before the message gets its number: place may flush earlier publishes,
@@ -137,21 +137,22 @@ func (p *Publisher) publish(rec message.Record, props *amqp.PropsView, mandatory
 		it.Seq = p.confirms.Next()
 		p.joinBatch()
 	}
-	if len(r.queues) == 0 && len(r.replies) > 0 {
-		return nil
-	}
 	if len(r.queues) == 0 {
-		p.countUnroutable(mandatory)
-		if mandatory {
-			p.ch.Return(it.Message())
-		}
+		p.answer(&it)
 		return nil
 	}
 	if it.Blob != nil {
-		it.Blob.Retain() // released by DropBlobs, once the message is in its queues
+		it.Blob.Retain() // released by Answer, once the message is in its queues
 	}
 	c.addTo(r.slot, &it)
 	return nil
+}
+
+// answer ends a publish that is in no batch.
+func (p *Publisher) answer(it *queues.Publish) {
+	if it.Result() != status.Accepted {
+		p.Missed(it)
+	}
 }
 
 // joinBatch makes the end of the current batch look at the channel's confirms.
@@ -201,6 +202,15 @@ func (c *Session) resolve(w *queues.Worker, exchange string, keys []string, prop
 	headers, _ := props.Headers()
 	delay, err := c.e.rt.DelayOf(headers)
 	m := topology.Message{Keys: keys, Headers: headers, Props: props, Random: rand.Uint64(), Delay: delay > 0 || err != nil, Stop: stop}
+	r := c.routeOrWait(w, exchange, m)
+	if r.delayMillis = delay; len(r.delayed) > 0 && err != nil {
+		r.err = err
+	}
+	return r
+}
+
+// routeOrWait is route for a message that may be the first to wait in an exchange.
+func (c *Session) routeOrWait(w *queues.Worker, exchange string, m topology.Message) *route {
 	w.Route.NoDelayQueue = w.Route.NoDelayQueue[:0]
 	r := c.route(w, exchange, m, false)
 	if len(w.Route.NoDelayQueue) > 0 {
@@ -209,9 +219,6 @@ func (c *Session) resolve(w *queues.Worker, exchange string, keys []string, prop
 			return r
 		}
 		r = c.route(w, exchange, m, false)
-	}
-	if r.delayMillis = delay; len(r.delayed) > 0 && err != nil {
-		r.err = err
 	}
 	return r
 }
@@ -296,7 +303,7 @@ func (p *Publisher) check(it *queues.Publish, r *route, props *amqp.PropsView) (
 	if err != nil {
 		return nil, err
 	}
-	if user, ok := props.UserID(); ok && string(user) != p.c.user {
+	if user, ok := props.UserID(); ok && string(user) != p.c.user && (it.Move == nil || !p.c.MayKeepUserID(string(user))) {
 		err = p.c.may().SendAs(string(user))
 	}
 	return r, err
@@ -307,6 +314,9 @@ func (p *Publisher) routeByHeaders(it *queues.Publish, r *route, props *amqp.Pro
 	headers, ok := props.Headers()
 	if !ok && !r.volatile {
 		return r, nil // r was resolved without headers
+	}
+	if message.IsMove(headers) {
+		return p.routeMove(it, r)
 	}
 	keys, hasBCC, err := message.ExtraKeys(nil, headers)
 	if err != nil {
@@ -324,7 +334,7 @@ func (p *Publisher) routeByHeaders(it *queues.Publish, r *route, props *amqp.Pro
 			return r, nil
 		}
 		if delay > 0 && r.waiting != nil && !it.Mandatory { // a mandatory message must be routable now
-			it.TTLMillis, it.Delayed = delay, true
+			it.Delay(delay)
 			return r.waiting, nil
 		}
 	}
@@ -378,12 +388,6 @@ func (c *Session) Ack(list []queues.Out) {
 	}
 }
 
-// Refused implements queues.Publisher.
-func (p *Publisher) Refused(seq uint64) { p.nacks = append(p.nacks, seq) }
-
-// Unroutable implements queues.Publisher.
-func (p *Publisher) Unroutable(it *queues.Publish) { p.ch.Return(it.Message()) }
-
 // RouteAgain implements queues.Publisher.
 func (p *Publisher) RouteAgain(w *queues.Worker, it *queues.Publish) []*queues.Queue {
 	r := p.routeAnew(w, it)
@@ -394,13 +398,11 @@ func (p *Publisher) RouteAgain(w *queues.Worker, it *queues.Publish) []*queues.Q
 }
 
 func (p *Publisher) routeAnew(w *queues.Worker, it *queues.Publish, stop ...*topology.Exchange) *route {
-	keys := []string{string(it.Rec.Key())}
-	props, err := amqp.ScanProps(it.Rec.Props())
-	if err == nil {
-		headers, _ := props.Headers()
-		keys, _, _ = message.ExtraKeys(keys, headers)
+	rec, props, keys := it.Routed()
+	if it.Move != nil && it.Move.DelayMillis > 0 {
+		return p.c.resolveWaiting(w, string(rec.Exchange()), topology.Message{Keys: keys, Props: props}, it.Move.DelayMillis)
 	}
-	return p.c.resolve(w, string(it.Rec.Exchange()), keys, props, stop...)
+	return p.c.resolve(w, string(rec.Exchange()), keys, props, stop...)
 }
 
 // Flush applies everything that has been gathered. The reader calls it at the end of each read, and
@@ -490,7 +492,7 @@ func (c *Session) flushPublishes(commit bool) (f flushed) {
 		for i := range batch.routes {
 			g := &batch.routes[i]
 			w.Enqueue(g.queues, g.publishes, g.bytes)
-			queues.DropBlobs(g.publishes)
+			queues.Answer(g.publishes)
 			if len(g.publishes) > maxKeptPublishes {
 				g.publishes = nil
 			} else if g.bytes > maxKeptRecordBytes {

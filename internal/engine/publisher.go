@@ -6,38 +6,41 @@ import (
 
 	"github.com/warrenmq/warren/internal/amqp"
 	"github.com/warrenmq/warren/internal/core/session"
+	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/engine/queues"
 	"github.com/warrenmq/warren/internal/engine/uploads"
 )
 
-// Channel is the channel that a Publisher belongs to, as the engine sees it. Return and Reply may
-// be called by any goroutine, and with the locks of queues held.
-type Channel interface {
-	// Number is the channel's number in its connection.
-	Number() uint16
-	// Return returns an unroutable mandatory message to the client (basic.return 312).
-	Return(queues.Message)
+// Outcome says what has become of a run of publishes. They are numbered from 1, once the publisher confirms.
+type Outcome = session.Outcome
+
+// PublishSink is told what becomes of a Publisher's messages. Its methods may be called by any goroutine, and with the
+// locks of queues held, so they must not block.
+type PublishSink interface {
+	// Returned gives back a message that no queue has stored: a mandatory one that is Unroutable, or the copy of a
+	// moved message that is Unroutable or a Duplicate. It comes before the outcome of seq, which is 0 if the publisher
+	// does not confirm.
+	Returned(seq uint64, why status.Result, m queues.Message)
+	// Confirmed tells outcomes, in order, when they are durable. There may be none. It returns false if nobody listens
+	// any more.
+	Confirmed([]Outcome) (open bool)
 	// Reply sends a direct reply to the client, or drops it.
 	Reply(queues.Message)
-	// Confirm sends confirms. There may be none. It returns false if the channel is closed.
-	Confirm([]session.Outcome) (open bool)
-	// Settled gives back the channel's own credit for deliveries. The reader calls it with the
-	// locks of queues held.
-	Settled([]queues.Out)
 }
 
 // Publisher is the publishing side of a channel. It takes the channel's messages and sends their
 // confirms. Only the connection's reader calls its methods, unless they say otherwise.
 type Publisher struct {
-	c  *Session
-	ch Channel
+	c       *Session
+	sink    PublishSink
+	channel uint16
 
 	confirmMu  sync.Mutex // guards confirms and outcomes against the committer
 	confirms   session.Confirms
-	outcomes   []session.Outcome
+	outcomes   []Outcome
 	confirming atomic.Bool // written by the reader
-	nacks      []uint64
-	inBatch    bool // has publishes to confirm in the current batch
+	missed     []Outcome   // the publishes of the current batch, or transaction, that were not accepted
+	inBatch    bool        // has publishes to confirm in the current batch
 
 	upload        *uploads.Upload // for the body that is arriving, nil if it goes to no blob
 	tx            *tx
@@ -47,8 +50,10 @@ type Publisher struct {
 	published, returned, dropped atomic.Uint64
 }
 
-// NewPublisher makes the publisher of a channel. Close ends it.
-func (c *Session) NewPublisher(ch Channel) *Publisher { return &Publisher{c: c, ch: ch} }
+// NewPublisher makes the publisher of the channel with this number. Close ends it.
+func (c *Session) NewPublisher(sink PublishSink, channel uint16) *Publisher {
+	return &Publisher{c: c, sink: sink, channel: channel}
+}
 
 // Close ends the publisher. Its publishes have to be flushed first.
 func (p *Publisher) Close() {

@@ -15,12 +15,12 @@ import (
 const DirectReplyTo = "amq.rabbitmq.reply-to"
 
 // replyTarget is the destination of a direct reply.
-type replyTarget struct{ ch Channel }
+type replyTarget struct{ ch PublishSink }
 
 // replies finds the channel that a reply address names.
 type replies struct {
 	mu      sync.RWMutex
-	byToken map[string]Channel
+	byToken map[string]PublishSink
 }
 
 // target returns the target for a routing key, nil if the key is no reply address. A target without
@@ -60,7 +60,7 @@ func (p *Publisher) OpenReplies() {
 	r := &p.c.e.replies
 	p.replyToken = ServerName("")
 	r.mu.Lock()
-	r.byToken[p.replyToken] = p.ch
+	r.byToken[p.replyToken] = p.sink
 	r.mu.Unlock()
 }
 
@@ -101,9 +101,13 @@ func (p *Publisher) rewriteReplyTo(it *queues.Publish) *amqp.Error {
 	return nil
 }
 
-// sendReplies hands a message to the channels whose reply addresses it was routed to.
+// sendReplies hands a message to the channels whose reply addresses it was routed to. It then counts as
+// routed, whatever happens in its queues. The copy of a moved message does so only if somebody listens.
 func sendReplies(targets []*replyTarget, it *queues.Publish) {
 	for _, t := range targets {
+		if t.ch != nil || it.Move == nil {
+			it.Arrived()
+		}
 		if t.ch != nil {
 			t.ch.Reply(it.Message())
 		}

@@ -78,18 +78,17 @@ func (t *tx) publish(p *Publisher, rec message.Record, props *amqp.PropsView, ma
 		return r.err
 	}
 	it := newPublish(p, rec, props, mandatory)
-	it.InTx = true
 	r, err := p.examine(&it, r, props)
 	if err != nil {
 		return err
 	}
-	if len(r.dedup) > 0 && len(queues.Sightings(r.dedup, it.Rec.Props(), 0)) > 0 {
+	if len(r.dedup) > 0 && !it.Again() && len(queues.Sightings(r.dedup, it.Rec.Props(), 0)) > 0 {
 		return amqp.ChannelError(amqp.PreconditionFailed,
 			"a transaction cannot publish to exchange '%s' in vhost '%s', which removes duplicates: use publisher confirms", r.dedup[0].X.Name, p.c.vh.name)
 	}
 	var later []*queues.Queue
 	if len(r.delayed) > 0 {
-		r, later = p.delay(&it, r)
+		r, later = p.routeToWait(&it, r)
 	}
 	if r.keepAll {
 		it.Keep()
@@ -111,10 +110,16 @@ func (t *tx) publish(p *Publisher, rec message.Record, props *amqp.PropsView, ma
 		p.trace(&it, r)
 	}
 	it.Rec = slices.Clone(it.Rec)
+	if it.Move != nil {
+		it.Move.Sent = slices.Clone(it.Move.Sent)
+	}
+	if len(later) > 0 {
+		it.Arrived() // an exchange takes every message that it delays
+	}
 	t.publishes = append(t.publishes, txPublish{it, r.queues, r.replies, r.counts})
 	for i := range later {
 		copied := it
-		copied.TTLMillis, copied.Delayed = r.delayMillis, true
+		copied.Delay(r.delayMillis)
 		copied.Keep()
 		if copied.Blob != nil {
 			copied.Blob.Retain()
@@ -189,8 +194,8 @@ func notTransactional() *amqp.Error {
 // CommitTx applies the transaction (tx.commit). It calls onOk when that is done. With a data
 // directory, this is when everything in the transaction is durable. Without one, it is before the
 // acks make room for new deliveries. Messages that a full queue refuses are lost, which is reported
-// as RabbitMQ does.
-func (p *Publisher) CommitTx(onOk func()) *amqp.Error {
+// as RabbitMQ does. settled gets the deliveries that the transaction ends, while their queues are locked.
+func (p *Publisher) CommitTx(settled func([]queues.Out), onOk func()) *amqp.Error {
 	if p.tx == nil {
 		return notTransactional()
 	}
@@ -209,14 +214,14 @@ func (p *Publisher) CommitTx(onOk func()) *amqp.Error {
 		return errTxTooLarge()
 	}
 	b.Enqueue()
-	refused := len(p.nacks) > 0
-	p.nacks = p.nacks[:0]
+	refused := len(p.missed) > 0
+	p.missed = p.missed[:0]
 	early := !refused && !c.e.rt.Log.Keeps() // there is no disk to wait for
 	if early {
 		onOk()
 	}
 	for _, s := range t.settled {
-		p.ch.Settled(s.list)
+		settled(s.list)
 	}
 	moving := b.End()
 	b.Unlock()
@@ -250,18 +255,12 @@ func (p *Publisher) fill(b *queues.Transaction, t *tx) {
 			p.c.counters.through(x.counts, len(x.queues))
 		}
 		if len(x.replies) > 0 {
-			x.it.Mandatory = false // it counts as routed, whatever happens in its queues
 			sendReplies(x.replies, &x.it)
 		}
-		switch {
-		case len(x.queues) > 0:
+		if len(x.queues) > 0 {
 			b.Publish(x.queues, x.it)
-		case len(x.replies) > 0:
-		default:
-			p.countUnroutable(x.it.Mandatory)
-			if x.it.Mandatory {
-				p.Unroutable(&x.it)
-			}
+		} else {
+			p.answer(&x.it)
 		}
 	}
 	for _, s := range t.settled {

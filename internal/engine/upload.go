@@ -3,6 +3,7 @@ package engine
 import (
 	"github.com/warrenmq/warren/internal/amqp"
 	"github.com/warrenmq/warren/internal/core/queue"
+	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/engine/queues"
 )
 
@@ -55,7 +56,7 @@ func (p *Publisher) refuseUpload(err error) *amqp.Error {
 	if !p.confirming.Load() {
 		return amqp.ChannelError(amqp.ContentTooLarge, "the message body could not be written to disk: %v", err)
 	}
-	p.nacks = append(p.nacks, p.confirms.Next())
+	p.miss(p.confirms.Next(), status.Refused)
 	p.joinBatch()
 	return nil
 }

@@ -22,7 +22,7 @@ type group struct {
 // others of its folder.
 var groups = []struct{ title, pages string }{
 	{"Start", "README docs/getting-started docs/coming-from-rabbitmq docs/install docs/tutorial/README docs/migrating"},
-	{"Run a broker", "docs/configuration docs/security docs/backends docs/tls docs/policies docs/durability docs/backup docs/cluster docs/shovels " +
+	{"Run a broker", "docs/configuration docs/security docs/backends docs/tls docs/policies docs/durability docs/backup docs/cluster docs/shovels docs/moving " +
 		"docs/web docs/management docs/ctl docs/cli docs/doctor docs/retries docs/parking docs/systemd docs/limits"},
 	{"Write programs", "docs/reliable docs/idempotency docs/dead-letters docs/topology docs/telemetry docs/embedding docs/testing"},
 	{"Look up", "docs/compatibility docs/exchanges docs/queue-arguments docs/fair-queues docs/streams docs/api docs/guarantees docs/glossary CHANGELOG"},

@@ -18,7 +18,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/exchange"
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/queue"
-	"github.com/warrenmq/warren/internal/core/session"
+	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/engine/queues"
@@ -191,7 +191,7 @@ func (b *broker) open() error {
 		}
 	}
 	b.confirm.b, b.tx.b = b, b
-	b.confirm.Publisher, b.tx.Publisher = s.NewPublisher(&b.confirm), s.NewPublisher(&b.tx)
+	b.confirm.Publisher, b.tx.Publisher = s.NewPublisher(&b.confirm, 1), s.NewPublisher(&b.tx, 2)
 	if err := b.confirm.SelectConfirm(); err != nil {
 		return err
 	}
@@ -334,7 +334,7 @@ func (b *broker) commit() error {
 		b.take(g, func(list []queues.Out) { _ = b.tx.SettleInTx(list, queues.Ack) }) // fails only if it is too large
 	}
 	var err error
-	if aerr := b.tx.CommitTx(func() { err = b.done(g) }); aerr != nil {
+	if aerr := b.tx.CommitTx(func([]queues.Out) {}, func() { err = b.done(g) }); aerr != nil {
 		return aerr
 	}
 	b.n.w.counts.committed++
@@ -348,16 +348,14 @@ func (client) Waits() (goOn func())    { return func() {} }
 func (client) Credited(*queues.Worker) {}
 
 // The publisher's methods for the engine.
-func (p *publisher) Number() uint16        { return 1 }
-func (p *publisher) Return(queues.Message) {}
-func (p *publisher) Reply(queues.Message)  {}
-func (p *publisher) Settled([]queues.Out)  {}
-func (p *publisher) Confirm(list []session.Outcome) (open bool) {
+func (p *publisher) Returned(uint64, status.Result, queues.Message) {}
+func (p *publisher) Reply(queues.Message)                           {}
+func (p *publisher) Confirmed(list []engine.Outcome) (open bool) {
 	for _, o := range list {
-		if o.Nack {
+		if o.Result == status.Refused {
 			p.b.fail(errors.New("a message was refused"))
 		}
-		for ; p.done < int(o.Seq); p.done++ {
+		for ; p.done < int(o.Last); p.done++ {
 			p.b.fail(p.b.done(p.sent[p.done]))
 		}
 	}

@@ -4,10 +4,13 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/warrenmq/warren/internal/core/status"
 )
 
 // confirmed is what the naive model knows of one publish.
 type confirmed struct {
+	result status.Result
 	closed bool     // its run is
 	pos    Position // it may go once this is durable
 	nack   bool
@@ -39,12 +42,12 @@ func TestConfirmsAgainstAList(t *testing.T) {
 					pos = next
 				}
 				highest = max(highest, pos)
-				var nacks []uint64
+				var nacks []Outcome
 				for i := closed; i < len(list); i++ {
 					list[i].closed, list[i].pos = true, highest
-					if rapid.IntRange(0, 4).Draw(t, "refused") == 0 {
-						list[i].nack = true
-						nacks = append(nacks, uint64(i+1))
+					if r := status.Result(max(0, rapid.IntRange(-3, 3).Draw(t, "result"))); r != status.Accepted {
+						list[i].result, list[i].nack = r, r == status.Refused
+						nacks = append(nacks, Outcome{uint64(i + 1), uint64(i + 1), r})
 					}
 				}
 				closed = len(list)
@@ -70,6 +73,13 @@ func TestConfirmsAgainstAList(t *testing.T) {
 // receive is the client.
 func receive(t *rapid.T, list []confirmed, outcomes []Outcome) {
 	for _, o := range outcomes {
+		for n := o.First; n <= o.Last; n++ {
+			if list[n-1].result != o.Result {
+				t.Fatalf("publish %d is %s, want %s", n, o.Result, list[n-1].result)
+			}
+		}
+	}
+	for _, o := range confirmsOf(outcomes) {
 		if o.Seq == 0 || o.Seq > uint64(len(list)) {
 			t.Fatalf("%s is for no publish", outcomeText(o))
 		}
@@ -138,7 +148,7 @@ func TestConfirmsSteadyFlowAllocatesNothing(t *testing.T) {
 	if n := testing.AllocsPerRun(1000, turn); n != 0 {
 		t.Errorf("%v allocations a run", n)
 	}
-	if len(dst) != 1 || !dst[0].Multiple {
+	if len(dst) != 1 || dst[0].Last != dst[0].First+9 {
 		t.Errorf("released %v, want one for the run", dst)
 	}
 	for range 100_000 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/script"
 )
 
@@ -98,16 +99,16 @@ func TestConfirmsScript(t *testing.T) {
 			}
 			return fmt.Sprintf("%d to %d", first, c.Last())
 		case "wait":
-			var nacks []uint64
+			var nacks []Outcome
 			if len(words) > 1 && words[1] == "nack" {
 				for _, w := range words[2:] {
-					nacks = append(nacks, number(t, w))
+					nacks = append(nacks, Outcome{number(t, w), number(t, w), status.Refused})
 				}
 			}
 			c.Wait(Position(number(t, words[0])), nacks)
 		case "durable":
 			var said []string
-			for _, o := range c.Release(nil, Position(number(t, words[0]))) {
+			for _, o := range confirmsOf(c.Release(nil, Position(number(t, words[0])))) {
 				said = append(said, outcomeText(o))
 			}
 			if said == nil {
@@ -125,7 +126,16 @@ func TestConfirmsScript(t *testing.T) {
 	})
 }
 
-func outcomeText(o Outcome) string {
+func confirmsOf(outcomes []Outcome) (list []Confirm) {
+	for len(outcomes) > 0 {
+		var c Confirm
+		c, outcomes = NextConfirm(outcomes)
+		list = append(list, c)
+	}
+	return list
+}
+
+func outcomeText(o Confirm) string {
 	text := "ack"
 	if o.Nack {
 		text = "nack"

@@ -26,6 +26,9 @@ func (w *Worker) offerByHeaders(q *Queue, publishes []Publish, place int) {
 			it.Priority, back = q.m.Subqueue(value, has), q.backFor(value, headers)
 		}
 		value := q.valueOf(headers)
+		if value != nil && it.Again() && q.m.HasValue(*value) {
+			value = nil
+		}
 		if value != nil && w.rt.Alarm.Budget.RefusesValues() && !q.m.HasValue(*value) {
 			w.RefusePublish(q, it, place)
 		} else {

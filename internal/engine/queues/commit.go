@@ -65,7 +65,7 @@ func (b *Transaction) Publish(queues []*Queue, it Publish) {
 		b.Publish(queues[:maxGroupQueues], it)
 		queues = queues[maxGroupQueues:]
 	}
-	if it.Delayed { // if its header names a time, it waits less than when it was published
+	if it.Delayed && (it.Move == nil || it.Move.DelayMillis == 0) { // if its header names a time, it waits less than when it was published
 		it.TTLMillis, _ = b.w.rt.DelayOf(headersOf(it.Rec)) // checked when it was published
 	}
 	n := len(b.batches)
@@ -119,11 +119,10 @@ func (b *Transaction) Lock() {
 func isDeleted(q *Queue) bool { return q.deleted }
 
 func (b *Transaction) addOrReturn(queues []*Queue, it Publish) {
-	switch {
-	case len(queues) > 0:
+	if len(queues) > 0 {
 		b.Publish(queues, it)
-	case it.Mandatory:
-		b.from.Unroutable(&it)
+	} else {
+		it.answer()
 	}
 }
 
@@ -234,6 +233,9 @@ func (b *Transaction) Enqueue() {
 		g := &b.batches[i]
 		for qi, q := range g.queues {
 			q.contents.Put(b.w, g.publishes, qi)
+		}
+		for j := 0; b.from != nil && j < len(g.publishes); j++ {
+			g.publishes[j].answer()
 		}
 	}
 }

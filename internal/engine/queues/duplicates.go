@@ -80,18 +80,21 @@ func (d *Duplicates) Enqueue(w *Worker, queues []*Queue, it *Publish, list []Sig
 	defer d.mu.Unlock()
 	for _, s := range list {
 		in := d.in(s.x)
-		if at, found := in.Find(s.value, int64(w.now)); found {
+		if at, found := in.Find(s.value, int64(w.now)); found && !it.Again() {
 			in.removed++
 			known, pos = append(known, s.x), max(pos, seglog.LSN(at))
 		}
+	}
+	if len(known) > 0 {
+		it.fate |= duplicate
 	}
 	if len(known) > 0 || len(queues) == 0 {
 		return known, false, pos
 	}
 	lockAll(queues)
-	arrived, refused := w.enqueueLocked(queues, it, nil, d.logged(list))
+	arrived, _ = w.enqueueLocked(queues, it, nil, d.logged(list))
 	unlockAll(queues)
-	if arrived && !refused {
+	if arrived && it.fate&refused == 0 {
 		for _, s := range list {
 			d.remember(&w.rt.Alarm.Budget, s, w.pos, w.now)
 		}

@@ -143,6 +143,10 @@ func (w *Worker) write(g *store.Group, queues []*Queue, publishes []Publish) {
 // offer offers one message to a queue. qi is the queue's index in the message's log record. value is
 // for a queue that removes duplicates, and back for one that holds keys, else they are nil. Called with q.mu held.
 func (w *Worker) offer(q *Queue, it *Publish, qi int, value *queue.Value, back *uint64) {
+	if it.Move != nil && it.From != nil && it.fate&moving == 0 {
+		w.offerMoved(q, it, qi, value, back)
+		return
+	}
 	flags := it.Flags
 	if it.kept && !q.traits.KeepsAll {
 		flags &^= queue.Persistent
@@ -162,7 +166,9 @@ func (w *Worker) offer(q *Queue, it *Publish, qi int, value *queue.Value, back *
 	}
 	switch v {
 	case queue.Accepted:
+		it.fate |= stored
 	case queue.Duplicate:
+		it.fate |= duplicate
 		w.duplicate(q, it)
 	default:
 		w.refused(q, it, flags, v)
@@ -180,6 +186,7 @@ func (it *Publish) priorityIn(q *Queue) uint8 {
 // Took notes that a queue has taken a message and which number it has given it. place is that of
 // Contents.Put. The result is the queue's reference to the message.
 func (it *Publish) Took(q *Queue, place int, seq queue.Seq) store.Ref {
+	it.fate |= stored
 	if it.logged != nil {
 		store.PutQueue(it.logged, place, q.id, seq, true, 0)
 	}
@@ -194,15 +201,19 @@ func (w *Worker) RefusePublish(q *Queue, it *Publish, place int) {
 	w.refused(q, it, it.Flags, queue.Refused)
 }
 
+// decline is RefusePublish for a queue that is not full, but would not keep the message.
+func (w *Worker) decline(q *Queue, it *Publish, place int) {
+	before := it.fate
+	w.RefusePublish(q, it, place)
+	it.fate = before | declined
+}
+
 // refused handles a message that a full queue does not take. The publisher gets a nack, and the
 // queue's dead-letter exchange gets the message if the verdict says so. flags are those that the
 // message has in this queue.
 func (w *Worker) refused(q *Queue, it *Publish, flags queue.Flags, v queue.Verdict) {
-	if !it.nacked && it.From != nil && (it.Seq > 0 || it.InTx) {
-		it.From.Refused(it.Seq)
-	}
-	it.nacked = true
-	if v == queue.RefusedToDLX {
+	it.fate |= refused
+	if v == queue.RefusedToDLX && it.fate&moving == 0 { // a mover keeps its original and tries again
 		w.addDeadLetter(q, deadLetter{q: q, refused: true, Dead: queue.Dead{
 			Entry: queue.Entry{Ref: uint64(it.ref), BodyBytes: it.BodyBytes, Flags: flags}, Reason: queue.MaxLen}})
 		return // the reference goes with the dead letter
@@ -215,10 +226,8 @@ func (w *Worker) refused(q *Queue, it *Publish, flags queue.Flags, v queue.Verdi
 // deleted, too.
 func (w *Worker) enqueueAgain(publishes []Publish) {
 	for i := range publishes {
-		it := publishes[i]
-		if !w.enqueueLive(it.From.RouteAgain(w, &it), &it) && it.Mandatory {
-			it.From.Unroutable(&it)
-		}
+		it := &publishes[i]
+		w.enqueueLive(it.From.RouteAgain(w, it), it)
 	}
 }
 
@@ -235,8 +244,8 @@ func (w *Worker) enqueueLive(queues []*Queue, it *Publish) (any bool) {
 }
 
 // enqueueLocked is enqueueLive for queues that are locked already. moved and seen are as in
-// putAll. refused says that a queue does not take the message.
-func (w *Worker) enqueueLocked(queues []*Queue, it *Publish, moved *deadLetter, seen []store.Definition) (any, refused bool) {
+// putAll. full says that a queue does not take the message.
+func (w *Worker) enqueueLocked(queues []*Queue, it *Publish, moved *deadLetter, seen []store.Definition) (any, full bool) {
 	live := make([]*Queue, 0, len(queues))
 	for _, q := range queues {
 		if !q.deleted {
@@ -256,5 +265,6 @@ func (w *Worker) enqueueLocked(queues []*Queue, it *Publish, moved *deadLetter, 
 	logged := goesToLog(live, publishes)
 	w.stage(publishes, len(live), len(it.Rec), logged)
 	w.putAll(live, publishes, logged, moved, seen)
-	return true, publishes[0].nacked
+	it.fate = publishes[0].fate
+	return true, it.fate&refused != 0
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/queue"
+	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/store"
 )
 
@@ -16,6 +17,7 @@ type Publish struct {
 	logged    []byte      // its publish record's payload, until the group is done
 	Blob      *store.Blob // has its body, else nil; the publish holds it
 	From      Publisher   // nil for a dead letter
+	Move      *Move       // nil unless it is the copy of a message that is being moved
 	Seq       uint64      // publish number to confirm, 0 for none
 	TTLMillis int64
 	BodyBytes uint32
@@ -25,10 +27,41 @@ type Publish struct {
 	HasPriority bool
 	Mandatory   bool
 	Delayed     bool // it waits in the queue of an exchange that delays messages, for TTLMillis
-	InTx        bool // published by a transaction that is being committed
-	nacked      bool
 	kept        bool // see Keep
+	fate        fate
 }
+
+// fate has a bit for each thing that one of its queues has done with a publish.
+type fate uint8
+
+const (
+	stored fate = 1 << iota
+	refused
+	duplicate
+	declined // the copy of a moved message, which the queue had no use for; see offerMoved
+	moving   // only while offerMoved calls offer
+)
+
+// Result says what has become of a publish, once it has been offered to all of its queues.
+func (it *Publish) Result() status.Result {
+	switch {
+	case it.fate&refused != 0:
+		return status.Refused
+	case it.fate&stored != 0:
+		return status.Accepted
+	case it.fate&declined != 0:
+		return status.Refused
+	case it.fate&duplicate != 0:
+		return status.Duplicate
+	}
+	return status.Unroutable
+}
+
+// Include adds what has become of a copy of the publish.
+func (it *Publish) Include(copied *Publish) { it.fate |= copied.fate }
+
+// Arrived notes that the message has arrived by another way than its queues.
+func (it *Publish) Arrived() { it.fate |= stored }
 
 // Keep makes a transient message persistent, because a quorum queue keeps everything or because the
 // body is in a blob. Queues of other types still treat the message as transient.
@@ -37,6 +70,14 @@ func (it *Publish) Keep() {
 		it.Flags |= queue.Persistent
 		it.kept = true
 	}
+}
+
+// Returned is the publish as its publisher gets it back.
+func (it *Publish) Returned() Message {
+	if it.Move != nil {
+		return Message{Record: it.Move.Sent, BodyBytes: uint64(it.BodyBytes), Blob: it.Blob}
+	}
+	return it.Message()
 }
 
 // Message is the publish as a client sees it.
@@ -62,10 +103,8 @@ type Message struct {
 // Publisher is where a message comes from. Its methods are called by the goroutine that
 // publishes.
 type Publisher interface {
-	// Refused is called when a full queue does not take the publish with this number.
-	Refused(seq uint64)
-	// Unroutable returns a mandatory message to its publisher.
-	Unroutable(*Publish)
+	// Missed is called once for a publish whose Result is not Accepted.
+	Missed(*Publish)
 	// RouteAgain routes a message again, by the current bindings.
 	RouteAgain(w *Worker, it *Publish) []*Queue
 }
@@ -89,13 +128,23 @@ func goesToLog(queues []*Queue, publishes []Publish) bool {
 	return false
 }
 
-// DropBlobs releases the blobs that publishes hold. It is called once the log names the blobs, or when
-// it never will.
-func DropBlobs(publishes []Publish) {
+// Answer ends publishes that have been offered to their queues. It tells their publishers about those that were not
+// accepted, and releases the blobs that they hold, which the log names by now.
+func Answer(publishes []Publish) {
 	for i := range publishes {
-		if publishes[i].Blob != nil {
-			publishes[i].Blob.Release()
-			publishes[i].Blob = nil
+		it := &publishes[i]
+		if it.fate != stored {
+			it.answer()
 		}
+		if it.Blob != nil {
+			it.Blob.Release()
+			it.Blob = nil
+		}
+	}
+}
+
+func (it *Publish) answer() {
+	if it.Result() != status.Accepted {
+		it.From.Missed(it)
 	}
 }
