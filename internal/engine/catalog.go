@@ -18,9 +18,12 @@ import (
 
 // ChangeCatalog makes changes to the catalogue, all of them or none, and returns when they are
 // durable. They take effect before it returns: new virtual hosts can be opened, and deleted ones
-// are empty. It calls Config.OnRights. The error is that of catalog.Catalog.Put, or means that the
-// disk has failed.
+// are empty. It calls Config.OnRights. The error is a catalog.InvalidError (see Catalog.Put and
+// checkFormat), or means that the disk has failed.
 func (e *Engine) ChangeCatalog(changes ...catalog.Change) error {
+	if err := e.checkFormat(changes); err != nil {
+		return err
+	}
 	gone, dropped, err := e.applyChanges(changes)
 	if err != nil {
 		return err

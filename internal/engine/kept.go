@@ -150,6 +150,7 @@ func (k *kept) Restored(lastQueueID uint64) {
 		vh.readSettings()
 		vh.changed()
 	}
+	k.warnStored()
 }
 
 // topologyNow returns all durable definitions at one instant, the durable queues, and the log's

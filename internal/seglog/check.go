@@ -14,6 +14,7 @@ import (
 // Checked is what a Checker found.
 type Checked struct {
 	Node       uint64
+	Format     int // of the directory
 	Checkpoint Checkpoint
 	Clean      bool // the log was closed in order
 	Files      []CheckedFile
@@ -177,7 +178,7 @@ func (c *Checker) header(at int64, f *manifestFile) (h batchHeader, ok bool) {
 // only if visit does.
 func (c *Checker) Scan(visit func(Entry) error) (*Checked, error) {
 	m := c.manifest
-	out := &Checked{Node: m.node, Checkpoint: m.checkpoint, Clean: m.clean > 0, NextLSN: max(m.clean, 1)}
+	out := &Checked{Node: m.node, Format: m.format, Checkpoint: m.checkpoint, Clean: m.clean > 0, NextLSN: max(m.clean, 1)}
 	if c.rebuilt != "" {
 		out.Bad = append(out.Bad, BadSpot{File: manifestName, Why: c.rebuilt})
 	}

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"cmp"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -12,6 +14,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/queue"
+	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/seglog"
 	"github.com/warrenmq/warren/internal/vfs"
 )
@@ -111,7 +114,8 @@ func Inspect(fsys vfs.FS, dir string) (*Inspection, error) {
 		in.Queues = append(in.Queues, q)
 	}
 	slices.SortFunc(in.Queues, func(a, b *InspectedQueue) int {
-		return strings.Compare(a.VHost+"\x00"+a.Name, b.VHost+"\x00"+b.Name)
+		// Damage can hide a deletion. Then the newer queue comes first, and a start gives it the name.
+		return cmp.Or(strings.Compare(a.VHost+"\x00"+a.Name, b.VHost+"\x00"+b.Name), cmp.Compare(b.ID, a.ID))
 	})
 	in.Entries = in.catalog.Entries()
 	listed := make(map[string]bool, len(in.order)) // a definition that was deleted and declared again is in the list twice
@@ -218,7 +222,7 @@ func (in *Inspection) readSections(name string) (whole bool) {
 	}
 	defer closeFile()
 	whole = true
-	for {
+	for n := uint64(0); ; n++ {
 		at := s.at
 		typ, payload, err := s.next()
 		if err != nil {
@@ -228,6 +232,14 @@ func (in *Inspection) readSections(name string) (whole bool) {
 				return false
 			}
 			continue
+		}
+		if n == 0 && (typ != secBegin || len(payload) != 12 || !knownCheckpoint(payload)) {
+			in.problem(name, at, "%v", ErrFormat)
+			return false
+		}
+		if typ == secEnd && whole && (len(payload) != 8 || binary.LittleEndian.Uint64(payload) != n) {
+			in.problem(name, at, "sections are missing")
+			return false
 		}
 		if typ == secEnd {
 			return whole
@@ -273,10 +285,10 @@ func (in *Inspection) section(typ uint8, payload []byte) error {
 			return fmt.Errorf("%w: an empty definition", ErrFormat)
 		}
 		d, err := parseDefinition(payload[0], payload[1:])
-		if err == nil {
-			in.define(&d)
+		if err != nil {
+			return err
 		}
-		return err
+		return in.define(&d)
 	case secPage:
 		id, ok := parsePage(payload, &in.image)
 		if !ok {
@@ -322,7 +334,7 @@ func (in *Inspection) queue(id queue.ID) *InspectedQueue {
 	q := in.byID[id]
 	if q == nil {
 		q = &InspectedQueue{Definition: Definition{Kind: QueueDeclared, ID: uint64(id), VHost: "/",
-			Name: fmt.Sprintf("salvaged-queue-%d", id)}, Orphan: true,
+			Name: SalvagedName(uint64(id))}, Orphan: true,
 			m: newInspected()}
 		in.byID[id] = q
 		in.LastID = max(in.LastID, uint64(id))
@@ -330,7 +342,14 @@ func (in *Inspection) queue(id queue.ID) *InspectedQueue {
 	return q
 }
 
-func (in *Inspection) define(d *Definition) {
+// SalvagedName is the name of a queue whose own name is lost, or belongs to another queue.
+func SalvagedName(id uint64) string { return fmt.Sprintf("salvaged-queue-%d", id) }
+
+// define applies a definition. The error says why a start would refuse it.
+func (in *Inspection) define(d *Definition) error {
+	if err := checkType(d); err != nil {
+		return fmt.Errorf("%q in virtual host %q: %w", d.Name, d.VHost, err)
+	}
 	switch d.Kind {
 	case Counters:
 		in.LastID = max(in.LastID, d.ID)
@@ -360,13 +379,25 @@ func (in *Inspection) define(d *Definition) {
 		b.Kind = Bound
 		delete(in.topo, topologyKey(&b))
 	case EntryPut:
-		_ = in.catalog.Put(d.Entry) // an entry that this one belongs to may be in the unreadable part
+		return in.catalog.Restore(d.Entry)
 	case EntryDeleted:
 		in.catalog.Delete(d.Entry.Key)
 		if d.Entry.Kind == catalog.VHosts {
 			in.dropVHost(d.Entry.Name)
 		}
 	}
+	return nil
+}
+
+// checkType returns an error for a queue or an exchange of a type that this version does not know.
+func checkType(d *Definition) (err error) {
+	switch d.Kind {
+	case QueueDeclared:
+		_, err = topology.CheckStoredQueue(d.Args)
+	case ExchangeDeclared:
+		_, err = topology.CheckStoredExchange(d.Name, d.Type, d.Args)
+	}
+	return err
 }
 
 // dropVHost removes everything that belonged to a deleted virtual host.
@@ -431,8 +462,11 @@ func (in *Inspection) replay(e seglog.Entry) error {
 	}
 	switch r := r.(type) {
 	case *Definition:
-		if !before || !in.topology {
-			in.define(r)
+		if before && in.topology {
+			break
+		}
+		if err := in.define(r); err != nil {
+			in.problem(logFileName(refAt(e.Place)), e.Place.Offset(), "LSN %d: %v", e.LSN, err)
 		}
 	case *Published:
 		in.publish(r, publishRef(e), before)

@@ -148,7 +148,7 @@ func (q *Queue) EffectiveConfig(policy, operator amqp.Table) QueueConfig {
 	if len(policy) == 0 && len(operator) == 0 {
 		return q.Config
 	}
-	c := parseConfig(EffectiveArgs(q.Config.Type, q.Args, policy, operator))
+	c := parseConfig(EffectiveArgs(q.Config.Type, q.ArgsInEffect(), policy, operator))
 	if q.Config.SubqueueHeader() != "" {
 		c.UseSubqueuesOf(&q.Config) // a policy may set the other one of the two
 	}

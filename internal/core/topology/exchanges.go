@@ -145,7 +145,7 @@ func EffectiveExchangeArgs(args, policy amqp.Table) (effective amqp.Table, chang
 
 // ApplyPolicy applies a policy with these keys to an exchange, or no policy if it is nil.
 func (v *VHost) ApplyPolicy(x *Exchange, policy amqp.Table) {
-	args, byPolicy := EffectiveExchangeArgs(x.Args, policy)
+	args, byPolicy := EffectiveExchangeArgs(x.ArgsInEffect(), policy)
 	if !byPolicy && !x.byPolicy {
 		return
 	}
@@ -171,7 +171,7 @@ func (v *VHost) exchangeEquivalent(x *Exchange, r DeclareExchange) *amqp.Error {
 	if err := sameField("internal", on, x.Internal, r.Internal); err != nil {
 		return err
 	}
-	return sameArg(alternateArg, on, x.Args, r.Args)
+	return sameStoredArg(alternateArg, on, x.Args, r.Args, x.Ignored)
 }
 
 // DeleteExchange is exchange.delete. It is no error if the exchange does not exist. gone

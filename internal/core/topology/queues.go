@@ -89,7 +89,6 @@ func (v *VHost) DeclareQueue(r DeclareQueue) (q *Queue, created bool, err *amqp.
 		Durable: r.Durable, Exclusive: r.Exclusive, AutoDelete: r.AutoDelete,
 		Args: r.Args, Config: parseConfig(r.Args), User: r.User,
 	}
-	q.delaysFor() // for a queue that is read back from a log
 	if r.Exclusive {
 		q.Owner = r.Owner
 	}
@@ -131,7 +130,7 @@ func (v *VHost) queueEquivalent(q *Queue, r DeclareQueue) *amqp.Error {
 	}
 	current, received := withAgeInMs(q.Args), withAgeInMs(r.Args)
 	for _, name := range compared(q.Config.Type) {
-		if err := sameArg(name, on, current, received); err != nil {
+		if err := sameStoredArg(name, on, current, received, q.Ignored); err != nil {
 			return err
 		}
 	}

@@ -16,6 +16,8 @@ type Exchange struct {
 	AutoDelete bool
 	Internal   bool
 	Args       amqp.Table // as declared
+	// Ignored are the arguments without effect of an exchange that an older version has stored.
+	Ignored []IgnoredArg
 
 	alternate    string // from the argument, otherwise from the policy
 	hasAlternate bool
@@ -59,6 +61,8 @@ type Queue struct {
 	Args       amqp.Table // as declared, with x-queue-type added if it was missing
 	Config     QueueConfig
 	User       string // who declared it; "" if it is not known
+	// Ignored are the arguments without effect of a queue that an older version has stored.
+	Ignored []IgnoredArg
 	// Delaying: the messages that the exchange Delays delays wait here. Delays is "" for the default
 	// exchange.
 	Delaying bool

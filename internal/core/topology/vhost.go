@@ -166,7 +166,7 @@ func (v *VHost) BindingCount() int { return len(v.bindings) }
 func (v *VHost) addExchange(x *Exchange) {
 	v.lastExchangeID++
 	x.ID, x.VHost = v.lastExchangeID, v.name
-	x.spec = exchange.For(x.Type, x.Args) // callers check that the type exists
+	x.spec = exchange.For(x.Type, x.ArgsInEffect()) // callers check that the type exists
 	x.table = x.spec.New(x.Args, v.nameOf)
 	x.delays, x.dedup = x.spec.Delays, x.spec.Dedup
 	x.in.incoming = true

@@ -1,14 +1,12 @@
 package durable
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"time"
 
-	"github.com/warrenmq/warren/internal/amqp"
 	"github.com/warrenmq/warren/internal/core/catalog"
+	"github.com/warrenmq/warren/internal/core/exchange"
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/topology"
@@ -286,52 +284,57 @@ func (r *restorer) Define(d *store.Definition) error {
 		r.deleteEntry(d.Entry.Key)
 		return nil
 	}
-	vh := r.vhost(d.VHost)
-	if vh == nil {
-		return errDefinition(d, errors.New("there is no such virtual host"))
-	}
-	var err *amqp.Error
-	switch d.Kind {
-	case store.QueueDeclared:
-		err = r.declareQueue(vh, d)
-	case store.ExchangeDeclared:
-		_, _, err = vh.DeclareExchange(topology.DeclareExchange{
-			Name: d.Name, Type: d.Type, Durable: true, AutoDelete: d.AutoDelete, Internal: d.Internal, Args: d.Args})
-	case store.ExchangeDeleted:
-		_, err = vh.DeleteExchange(d.Name, false)
-	case store.Bound:
-		err = r.bind(vh, d)
-	case store.Unbound:
-		if d.ToExchange {
-			vh.UnbindExchange(d.Name, d.Source, d.Key, d.Args)
-		} else {
-			vh.UnbindQueue(d.Name, d.Source, d.Key, d.Args, 0)
-		}
-	}
-	if err != nil {
+	if err := r.defineIn(d); err != nil {
 		return errDefinition(d, err)
 	}
 	return nil
 }
 
-func (r *restorer) declareQueue(vh *topology.VHost, d *store.Definition) *amqp.Error {
+// defineIn restores a change of a virtual host's topology. It was accepted once, and is not judged
+// again: an error means that a newer version wrote it, or that files cannot be read.
+func (r *restorer) defineIn(d *store.Definition) error {
+	switch d.Kind {
+	case store.QueueDeclared:
+		return r.declareQueue(r.vhost(d.VHost), d)
+	case store.ExchangeDeclared:
+		return r.vhost(d.VHost).RestoreExchange(topology.DeclareExchange{
+			Name: d.Name, Type: d.Type, AutoDelete: d.AutoDelete, Internal: d.Internal, Args: d.Args})
+	case store.Bound:
+		b := topology.Binding{Source: d.Source, Kind: exchange.Queue, Dest: d.Name, Key: d.Key, Args: d.Args}
+		if d.ToExchange {
+			b.Kind = exchange.Exchange
+		}
+		return r.vhost(d.VHost).RestoreBinding(b)
+	}
+	// These calls refuse only what cannot have been stored.
+	switch vh := r.e.VHost(d.VHost); {
+	case vh == nil:
+	case d.Kind == store.ExchangeDeleted:
+		vh.DeleteExchange(d.Name, false)
+	case d.Kind == store.Unbound && d.ToExchange:
+		vh.UnbindExchange(d.Name, d.Source, d.Key, d.Args)
+	case d.Kind == store.Unbound:
+		vh.UnbindQueue(d.Name, d.Source, d.Key, d.Args, 0)
+	}
+	return nil
+}
+
+func (r *restorer) declareQueue(vh *topology.VHost, d *store.Definition) error {
 	if r.seen(queue.ID(d.ID)) != nil {
 		return nil // a checkpoint repeats what is known
 	}
-	req := topology.DeclareQueue{Name: d.Name, Durable: true, AutoDelete: d.AutoDelete, Args: d.Args, ID: d.ID, User: d.User}
-	if strings.HasPrefix(d.Name, "amq.") { // the broker generated this name
-		req.Name, req.GeneratedName = "", d.Name
+	name := d.Name
+	if vh.Queue(name) != nil { // salvage has found two queues, and not the deletion between them
+		name = store.SalvagedName(d.ID)
 	}
-	def, _, err := vh.DeclareQueue(req)
+	def, err := vh.RestoreQueue(topology.DeclareQueue{Name: name, AutoDelete: d.AutoDelete, Args: d.Args, ID: d.ID, User: d.User})
 	if err != nil {
 		return err
 	}
 	q, m := r.e.AddQueue(d.VHost, def, r.now)
 	r.queues[q.ID()] = &restored{q, m}
 	if m == nil {
-		if err := q.Keeper().Recover(); err != nil {
-			return amqp.ConnectionError(amqp.InternalError, "%v", err)
-		}
+		return q.Keeper().Recover()
 	}
 	return nil
 }
@@ -361,35 +364,21 @@ func (r *restorer) deleteQueue(id queue.ID) {
 	}
 }
 
-// bind restores a binding. A checkpoint can repeat definitions out of order, so one end of the
-// binding may already be deleted. That is not an error.
-func (r *restorer) bind(vh *topology.VHost, d *store.Definition) *amqp.Error {
-	var err *amqp.Error
-	if d.ToExchange {
-		_, err = vh.BindExchange(d.Name, d.Source, d.Key, d.Args)
-	} else {
-		_, err = vh.BindQueue(d.Name, d.Source, d.Key, d.Args, 0)
-	}
-	if err != nil && err.Code == amqp.NotFound {
-		return nil
-	}
-	return err
-}
-
-// vhost returns the virtual host that a definition names, nil if there is none. Versions without a
-// catalogue did not log their virtual hosts. So until the log defines the first one, each virtual
-// host is made when it is first named.
+// vhost returns the virtual host that a definition names, and makes it if there is none. Versions
+// without a catalogue did not log their virtual hosts; the configuration has to define those.
 func (r *restorer) vhost(name string) *topology.VHost {
-	vh := r.e.VHost(name)
-	if vh == nil && !r.cataloged {
-		vh = r.e.AddVHost(name)
+	if vh := r.e.VHost(name); vh != nil {
+		return vh
 	}
-	return vh
+	if r.cataloged {
+		_ = r.e.Catalog().Restore(catalog.VHost{}.Entry(name)) // cannot fail: the kind is known
+	}
+	return r.e.AddVHost(name)
 }
 
 // putEntry restores a new or changed entry of the catalogue. deleteEntry restores a deletion.
 func (r *restorer) putEntry(entry catalog.Entry) error {
-	if err := r.e.Catalog().Put(entry); err != nil {
+	if err := r.e.Catalog().Restore(entry); err != nil {
 		return err
 	}
 	r.policyChanged(entry.Key)

@@ -1,0 +1,33 @@
+package queues
+
+import (
+	"github.com/warrenmq/warren/internal/policy"
+	"github.com/warrenmq/warren/internal/store"
+)
+
+// Withheld returns the policy key of a feature that the queue would have with these policies, and
+// does not get because the version before must be able to read the data directory. It returns "" if
+// there is none.
+func (q *Queue) Withheld(p policy.Applied) string {
+	if !q.def.Durable || !q.rt.Log.Keeps() || q.rt.logFormat >= store.FormatWithSubqueues {
+		return ""
+	}
+	asked, given := q.def.EffectiveConfig(p.Definitions()), q.effective(p)
+	switch {
+	case asked.Key != given.Key:
+		return "key"
+	case asked.FairBy != given.FairBy:
+		return "fair-by"
+	case asked.HoldKeysBy != given.HoldKeysBy:
+		return "key-on-dead"
+	}
+	return ""
+}
+
+// warnWithheld logs what Withheld returns. It is called whenever the queue begins to use policies.
+func (q *Queue) warnWithheld(p policy.Applied) {
+	if key := q.Withheld(p); key != "" {
+		q.rt.Logger.Warn("a setting has no effect in a data directory of this format: "+store.UpgradeAdvice,
+			"setting", key, "queue", q.def.Name, "vhost", q.vh.Name(), "policy", p.Names().User)
+	}
+}
