@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"github.com/warrenmq/warren/internal/vfs"
 )
@@ -193,34 +194,84 @@ type Retention struct {
 	Before int64
 }
 
+// beyond returns how many of the oldest segments exceed the retention, and their size. Called with
+// l.mu held.
+func (l *Log) beyond(r Retention) (segments int, bytes int64) {
+	all := int64(0)
+	for _, s := range l.segments {
+		all += s.bytes
+	}
+	// Every message of a segment is at least as old as the first one of the next segment.
+	for ; segments+1 < len(l.segments); segments++ {
+		if (r.Bytes < 0 || all-bytes <= r.Bytes) && l.segments[segments+1].firstTime >= r.Before {
+			break
+		}
+		bytes += l.segments[segments].bytes
+	}
+	return segments, bytes
+}
+
+// Surplus returns how many messages Trim would drop, and the size of their segments.
+func (l *Log) Surplus(r Retention) (messages int, bytes int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n, bytes := l.beyond(r)
+	if n == 0 {
+		return 0, 0
+	}
+	return int(l.segments[n].first - l.segments[0].first), bytes
+}
+
+// OldestEnd returns the time behind which Retention.Before drops the oldest segment. ok is false if
+// there is no segment that Trim could drop.
+func (l *Log) OldestEnd() (time int64, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.segments) < 2 {
+		return 0, false
+	}
+	return l.segments[1].firstTime, true
+}
+
 // Trim drops the segments that exceed the retention.
 func (l *Log) Trim(r Retention) error {
-	for {
-		l.mu.Lock()
-		bytes := int64(0)
-		for _, s := range l.segments {
-			bytes += s.bytes
-		}
-		// Every message of a segment is at least as old as the first one of the next
-		// segment.
-		if len(l.segments) < 2 || !(r.Bytes >= 0 && bytes > r.Bytes || l.segments[1].firstTime < r.Before) {
-			l.mu.Unlock()
-			return nil
-		}
-		s := l.segments[0]
-		l.segments = l.segments[1:]
-		l.mu.Unlock()
-		if l.cfg.FS != nil {
-			if err := l.cfg.FS.Remove(l.path(s)); err != nil {
-				return err
-			}
-			// After a crash, a segment must not be there again while the ones behind it are
-			// missing.
-			if err := l.cfg.FS.SyncDir(l.cfg.Dir); err != nil {
-				return err
-			}
+	l.mu.Lock()
+	n, _ := l.beyond(r)
+	l.mu.Unlock()
+	if n == 0 {
+		return nil
+	}
+	if err := l.Sync(); err != nil { // the segment that stays must be durable before the others go
+		return err
+	}
+	for range n {
+		if err := l.dropOldest(); err != nil {
+			return err
 		}
 	}
+	return nil
+}
+
+// dropOldest removes the oldest segment. It leaves the list first, so that readers know why its file
+// is missing.
+func (l *Log) dropOldest() error {
+	l.mu.Lock()
+	s := l.segments[0]
+	l.segments = slices.Delete(l.segments, 0, 1)
+	l.mu.Unlock()
+	if l.cfg.FS == nil {
+		return nil
+	}
+	err := l.cfg.FS.Remove(l.path(s))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		// If the next segment went before this one, a start would take the gap for damage.
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.segments = slices.Insert(l.segments, 0, s)
+		return err
+	}
+	// After a crash, a segment must not be there again while the ones behind it are missing.
+	return l.cfg.FS.SyncDir(l.cfg.Dir)
 }
 
 // Remove deletes the stream in a directory.

@@ -12,5 +12,6 @@
 //
 // Who calls it: a stream implements queues.Contents, which is called with the queue's lock held. A
 // stream has up to three goroutines of its own. One follows the log for consumers, one writes full
-// chunks, and one reads old chunks. They hold the queue's lock only for short moments.
+// chunks and drops old segments, and one reads old chunks. They hold the queue's lock only for short
+// moments.
 package streams

@@ -21,9 +21,10 @@ var (
 	_ durable.Keeper  = (*stream)(nil)
 )
 
-// store starts a goroutine that writes the full chunks. Called with the queue's lock held.
+// store starts a goroutine that writes the full chunks, and drops what is beyond the limits. Called
+// with the queue's lock held.
 func (s *stream) store() {
-	if s.storing || len(s.full) == 0 || s.rt.Restoring() {
+	if s.storing || len(s.full) == 0 && !s.overLimit || s.rt.Restoring() {
 		return
 	}
 	s.storing = true
@@ -57,6 +58,7 @@ func (s *stream) save() error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
 	for {
+		s.trim() // before a write too, which may need the space
 		s.q.Lock()
 		parts := slices.Clone(s.full[:writable(s.full)])
 		c := s.q.Config()
@@ -80,15 +82,7 @@ func (s *stream) save() error {
 		if err != nil {
 			return err
 		}
-		before := int64(0)
-		if c.MaxAgeMs >= 0 {
-			before = int64(s.rt.Now()) - c.MaxAgeMs*1e6
-		}
-		err = s.log.Trim(streamlog.Retention{Bytes: c.MaxLengthBytes, Before: before})
 		s.stored(parts, chunks)
-		if err != nil {
-			return err
-		}
 	}
 }
 
@@ -156,11 +150,7 @@ func (s *stream) stored(parts []*part, chunks []*streamlog.Chunk) {
 				s.remember(chunks[i])
 			}
 		}
-		if s.t.fs == nil {
-			bytes := s.log.Bytes()
-			s.rt.Alarm.Budget.Streams.Add(bytes - s.inMemory)
-			s.inMemory = bytes
-		}
+		s.countMemory()
 		s.Dispatch(&w)
 	}
 	s.q.Unlock()

@@ -52,6 +52,8 @@ type stream struct {
 	loading   bool // a goroutine is reading a chunk
 	writing   bool // a goroutine is writing the positions of groups
 	unsaved   bool // they have changed since they were written
+	overLimit bool // log has segments to drop
+	deleted   bool
 	counts    status.Counts
 }
 
@@ -153,6 +155,7 @@ func (s *stream) Purge(*queues.Worker, *queue.Cursor) (int, bool) { return 0, fa
 
 // Close implements queues.Contents.
 func (s *stream) Close(w *queues.Worker) {
+	s.deleted = true
 	s.close()
 	for _, p := range s.full {
 		for _, ref := range p.refs {
@@ -192,9 +195,11 @@ func (s *stream) Close(w *queues.Worker) {
 	})
 }
 
-// Reconfigured implements queues.Contents. Messages beyond the new limits are deleted when the next
-// chunk is written.
-func (s *stream) Reconfigured(*queues.Worker) {}
+// Reconfigured implements queues.Contents.
+func (s *stream) Reconfigured(*queues.Worker) {
+	s.watchLimits()
+	s.store()
+}
 
 // Opened implements queues.Contents.
 func (s *stream) Opened() {
@@ -211,13 +216,15 @@ func (s *stream) Opened() {
 		}
 		s.held = nil
 	}
+	s.watchLimits()
 	s.store()
 }
 
-// Tick implements queues.Contents. It writes the positions of consumers, and tries again to write messages that
-// the disk has not taken.
+// Tick implements queues.Contents. It writes the positions of consumers, drops segments that have become too
+// old, and tries again to write messages that the disk has not taken.
 func (s *stream) Tick(w *queues.Worker) {
 	s.savePositions()
+	s.watchLimits()
 	s.store()
 	s.Dispatch(w)
 }
