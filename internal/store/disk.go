@@ -190,7 +190,7 @@ func (d *Disk) restore(e seglog.Entry, r Restorer) error {
 		})
 	case recDied:
 		return parseFacts(e.Payload, func(q queue.ID, a, b uint64) error {
-			return r.Fact(q, queue.Fact{Kind: queue.Died, Seq: queue.Seq(a), To: queue.Seq(a), Reason: queue.Reason(b)})
+			return r.Fact(q, queue.Fact{Kind: queue.Died, Seq: queue.Seq(a), To: queue.Seq(a), Reason: queue.Reason(b), Note: b >> 8})
 		})
 	}
 	def, err := parseDefinition(e.Type, e.Payload)

@@ -205,7 +205,7 @@ func putFacts(payload []byte, q queue.ID, facts []queue.Fact, typ int) {
 		case queue.Returned:
 			second = uint64(f.ReturnCounts.Failed)<<32 | uint64(f.ReturnCounts.Returned)
 		case queue.Died:
-			second = uint64(f.Reason)
+			second = f.Note<<8 | uint64(f.Reason)
 		}
 		binary.LittleEndian.PutUint64(b[8:], second)
 		b = b[factBytes:]

@@ -84,3 +84,11 @@ func (m *Machine) Pick(now Time, s Seq, out *Output) (Delivery, bool) {
 	m.lastUsed = now
 	return m.handOut(l, s.level(), p, s.pos(), nil, false, out), true
 }
+
+// Deadline returns when a message expires whose page is in memory, Never if it does not.
+func (m *Machine) Deadline(s Seq) Time {
+	if _, p := m.locate(s); p != nil {
+		return p.deadline(s.pos())
+	}
+	return Never
+}

@@ -17,6 +17,9 @@ func (m *Machine) Purge(c *Cursor, out *Output) (dropped int, more bool) {
 	for range emptyPages {
 		l, i, ok := c.at(m)
 		if !ok {
+			if m.moving == 0 {
+				m.arrived = nil // those of cold pages are still there
+			}
 			return dropped + before - m.ready, false
 		}
 		if c.end == 0 {
@@ -80,7 +83,7 @@ func (m *Machine) Close() Remains {
 	m.consumers = consumers{single: m.cfg.SingleActive, relievers: m.cfg.PriorityTakesOver}
 	m.ready, m.unacked, m.moving, m.readyBytes, m.outBytes, m.movingBytes, m.returns = 0, 0, 0, 0, 0, 0, nil
 	m.postponed, m.delayed, m.schedule, m.held = postponing{}, delays{}, schedule{}, heldKeys{}
-	m.fair = nil
+	m.fair, m.arrived, m.backlog = nil, nil, backlog{}
 	m.useSubqueues()
 	m.values = nil
 	m.useValues()

@@ -58,6 +58,8 @@ const (
 	postponedFlag
 	// asideFlag marks a message that counts as out although no consumer has it; see SetAside.
 	asideFlag Flags = 1 << 31
+	// backFlag marks a dead letter that has come back to its held key; see heldKeys.back.
+	backFlag Flags = 1 << 30
 	// HostFlag is the first of the bits that the machine stores for the host.
 	HostFlag Flags = 1 << 8
 )

@@ -49,8 +49,7 @@ type subqueue struct {
 }
 
 // useSubqueues begins or ends the turns, as the settings say. Messages keep their levels, which are in
-// the log. So those that an ordinary queue had are in plainSubqueue afterwards. Those that are left in
-// subqueues when the turns end are delivered before new ones.
+// the log; see backlog.go.
 func (m *Machine) useSubqueues() {
 	if !m.cfg.Fair && !m.cfg.Keyed {
 		m.fair = nil
@@ -63,11 +62,17 @@ func (m *Machine) useSubqueues() {
 	if m.fair != nil && m.fair.keyed == m.cfg.Keyed {
 		return
 	}
-	m.fair = &subqueues{keyed: m.cfg.Keyed, first: plainSubqueue + 1, of: make(map[uint64]uint8)}
-	if m.cfg.Ranked {
-		m.fair.first = highestRank + 1 // the levels before it are those of priorities, when the turns end
-	}
+	m.fair = &subqueues{keyed: m.cfg.Keyed, first: m.firstSubqueue(), of: make(map[uint64]uint8)}
 	m.grow(len(m.levels))
+}
+
+// firstSubqueue returns the first level for messages with a value. The levels before it are those of priorities, when
+// the turns end.
+func (m *Machine) firstSubqueue() int {
+	if m.cfg.Ranked {
+		return highestRank + 1
+	}
+	return plainSubqueue + 1
 }
 
 // Weights says how many messages values get in their turn. It is text so that Settings can be compared. Make it with
@@ -159,7 +164,7 @@ func (f *subqueues) release(subqueue int) {
 func (m *Machine) Unowned() (list []Held, cold []ColdPage) {
 	for subqueue := m.fair.first + 1; subqueue < len(m.levels) && !m.fair.keyed; subqueue++ {
 		l := &m.levels[subqueue]
-		if l.empty() || m.fair.each[subqueue].owned {
+		if l.empty() || m.fair.each[subqueue].owned || l.liveIn(0, m.backlog.end(subqueue)) {
 			continue
 		}
 		m.fair.used = max(m.fair.used, subqueue+1)
@@ -230,16 +235,22 @@ func (f *subqueues) held(l *list, subqueue int) bool {
 	if subqueue < f.first || f.each[subqueue].out == 0 {
 		return false
 	}
-	pos := f.each[subqueue].out - 1
-	if p := l.pageOf(pos); p != nil && l.isOut(p, pos) {
-		flags := p.entries[pos%pageLen].Flags
-		with := !l.isMoving(p, pos) && flags&asideFlag == 0 // a consumer has it
-		if with || flags&postponedFlag != 0 && flags.death() == 0 || f.holds && flags.mayHold() {
-			return true
-		}
+	if f.holdsUp(l, f.each[subqueue].out-1) {
+		return true
 	}
 	f.each[subqueue].out = 0
 	return false
+}
+
+// holdsUp reports whether the messages with the same key have to wait for the one at a position.
+func (f *subqueues) holdsUp(l *list, pos uint64) bool {
+	p := l.pageOf(pos)
+	if p == nil || !l.isOut(p, pos) {
+		return false
+	}
+	flags := p.entries[pos%pageLen].Flags
+	with := !l.isMoving(p, pos) && flags&asideFlag == 0 // a consumer has it
+	return with || flags&postponedFlag != 0 && flags.death() == 0 || f.holds && flags.mayHold()
 }
 
 // longest returns the subqueue with the most ready messages.

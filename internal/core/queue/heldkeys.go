@@ -28,6 +28,9 @@ type heldKeys struct {
 	waiting int                 // messages that wait for all of them
 	// unknown are the entries whose keys the host does not know yet after a restart.
 	unknown []Seq
+	// back are the dead letters that have come back; some may be gone. Those that waited for them may fill the queue, so
+	// they do not count when the queue drops messages at a limit. Otherwise they would be the first to go.
+	back map[Seq]struct{}
 }
 
 type heldKey struct {
@@ -80,6 +83,7 @@ func (m *Machine) FinishHolding(s Seq, key uint64, name string, out *Output) boo
 	m.movingBytes -= int64(e.BodyBytes)
 	m.postponed.heard(s, true)
 	delete(m.returns, s)
+	delete(m.arrived, s)
 	e.Flags = e.Flags&^deathMask | Flags(Holding)<<deathShift | postponedFlag
 	p.changed = true
 	if e.Flags&Persistent != 0 {
@@ -135,13 +139,60 @@ func (m *Machine) letGo(key uint64) {
 	delete(m.held.keys, key)
 	m.held.waiting -= len(k.waiting)
 	for _, s := range k.waiting {
-		l, p := m.locate(s)
-		e := m.leaveDelay(p, s)
-		l.giveBack(p, s.pos())
-		m.note(s.level(), p, s.pos())
-		m.ready++
-		m.readyBytes += int64(e.BodyBytes)
+		m.endWait(s)
 	}
+}
+
+func (m *Machine) endWait(s Seq) (*list, *page) {
+	l, p := m.locate(s)
+	e := m.leaveDelay(p, s)
+	l.giveBack(p, s.pos())
+	m.note(s.level(), p, s.pos())
+	m.ready++
+	m.readyBytes += int64(e.BodyBytes)
+	return l, p
+}
+
+// dropWaiting is for a queue that is over a limit. It drops the first message of the key for which most wait, if at least
+// this many do. Otherwise one held key could take all the room, and each message with another key would be dropped at once.
+func (m *Machine) dropWaiting(least int, out *Output) bool {
+	var most *heldKey
+	for _, k := range m.held.keys {
+		if most == nil || len(k.waiting) > len(most.waiting) || len(k.waiting) == len(most.waiting) && k.entry < most.entry {
+			most = k
+		}
+	}
+	if len(most.waiting) < least {
+		return false
+	}
+	s := most.waiting[0]
+	most.waiting = most.waiting[1:]
+	m.held.waiting--
+	l, p := m.endWait(s)
+	m.kill(l, s.level(), p, s.pos(), MaxLen, out)
+	return true
+}
+
+// addBack notes that a message has come back to its held key.
+func (m *Machine) addBack(s Seq) {
+	if m.held.back == nil {
+		m.held.back = make(map[Seq]struct{})
+	}
+	m.held.back[s] = struct{}{}
+}
+
+// countBack returns how many of the ready and delayed messages have come back, and the size of their bodies. It forgets those
+// that are gone.
+func (m *Machine) countBack() (messages int, bodyBytes int64) {
+	for s := range m.held.back {
+		l, p := m.locate(s)
+		if p == nil || !l.isLive(p, s.pos()) || p.entries[s.pos()%pageLen].Flags.death() != 0 {
+			delete(m.held.back, s)
+		} else if e := p.entries[s.pos()%pageLen]; !l.isOut(p, s.pos()) || e.Flags&postponedFlag != 0 {
+			messages, bodyBytes = messages+1, bodyBytes+int64(e.BodyBytes)
+		}
+	}
+	return messages, bodyBytes
 }
 
 // waits makes a ready message wait if its key is held. stuck says that too many wait, so that its whole subqueue has to.
@@ -170,12 +221,17 @@ func (m *Machine) waits(l *list, p *page, s Seq) (waits, stuck bool) {
 func (m *Machine) takeBack(key uint64, e Entry, deadline Time, out *Output) Seq {
 	s := m.held.keys[key].entry
 	l, p := m.locate(s)
+	e.Flags |= backFlag
 	old := p.replace(s.pos(), e, deadline)
+	if len(m.held.back) >= MaxHeldKeys {
+		m.countBack()
+	}
 	if old.Flags&Persistent != 0 && e.Flags&Persistent == 0 {
 		out.Facts = extend(out.Facts, Settled, s)
 	}
 	out.Released = append(out.Released, old)
 	l.giveBack(p, s.pos())
+	m.addBack(s)
 	m.letGo(key)
 	return s
 }

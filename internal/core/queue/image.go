@@ -110,6 +110,9 @@ func (m *Machine) RestoreImage(img *Image) {
 		if img.Entries[i].Flags.death() == Holding {
 			m.held.unknown = append(m.held.unknown, makeSeq(img.Level, img.Number*pageLen+uint64(i)))
 		}
+		if img.Entries[i].Flags&backFlag != 0 {
+			m.addBack(SeqOf(img.Level, img.Number, i))
+		}
 		l.place(img.Number*pageLen+uint64(i), img.Entries[i], deadline)
 		m.ready++
 		m.readyBytes += int64(img.Entries[i].BodyBytes)

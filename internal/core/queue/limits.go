@@ -33,15 +33,14 @@ func (m *Machine) dropSurplus(out *Output) {
 	if m.cfg.MaxLength < 0 && m.cfg.MaxLengthBytes < 0 {
 		return
 	}
-	for m.ready > 0 && (m.cfg.MaxLength >= 0 && int64(m.ready+m.delayed.count) > m.cfg.MaxLength ||
-		m.cfg.MaxLengthBytes >= 0 && m.readyBytes+m.delayed.bytes > m.cfg.MaxLengthBytes) {
+	for m.ready+m.held.waiting > 0 && m.overLimit() {
 		if m.mustWait(MaxLen) {
 			m.surplus, m.waiting = true, true
 			return
 		}
-		level := m.highest()
-		if m.fair != nil {
-			level = m.fair.longest(m.levels)
+		level := m.levelToDrop()
+		if m.held.waiting > 0 && m.dropWaiting(m.levels[level].ready, out) {
+			continue
 		}
 		l := &m.levels[level]
 		pos, p, ok := l.peek()
@@ -51,6 +50,32 @@ func (m *Machine) dropSurplus(out *Output) {
 		}
 		m.kill(l, level, p, pos, MaxLen, out)
 	}
+}
+
+// overLimit reports whether the queue has more messages than a limit allows.
+func (m *Machine) overLimit() bool {
+	over := func(messages int, bytes int64) bool {
+		return m.cfg.MaxLength >= 0 && int64(messages) > m.cfg.MaxLength || m.cfg.MaxLengthBytes >= 0 && bytes > m.cfg.MaxLengthBytes
+	}
+	messages, bytes := m.ready+m.delayed.count, m.readyBytes+m.delayed.bytes
+	if len(m.held.back) > 0 && over(messages, bytes) {
+		n, size := m.countBack()
+		messages, bytes = messages-n, bytes-size
+	}
+	return over(messages, bytes)
+}
+
+// levelToDrop returns the level whose first ready message goes when the queue is over a limit.
+func (m *Machine) levelToDrop() int {
+	if m.fair != nil {
+		return m.fair.longest(m.levels)
+	}
+	if m.HasBacklog() {
+		if m.findOldest(); m.backlog.oldest < len(m.backlog.eras) {
+			return m.backlog.first
+		}
+	}
+	return m.highest()
 }
 
 // dies reports whether the host gets a message that ends for this reason. Otherwise the message

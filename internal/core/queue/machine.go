@@ -7,8 +7,11 @@ type Machine struct {
 	// delivered. For others, the machine sets Output.Fetch.
 	Resident func(ref uint64) bool
 	// KeyOf returns the key of a message that is in memory, as the host passes it to Subqueue. It is called only while
-	// keys are held.
+	// keys are held, or a keyed queue has a backlog.
 	KeyOf func(ref uint64) (key uint64, has bool)
+	// ParksRestored, if set, is called while the queue is rebuilt, where the log says what NoteParks was told. Messages
+	// that follow may need other settings.
+	ParksRestored func(parks bool)
 	// Paused stops deliveries to consumers. Get still works. When the host ends the pause,
 	// it must call Dispatch.
 	Paused bool
@@ -28,6 +31,9 @@ type Machine struct {
 	totals    Totals
 	returns   map[Seq]ReturnCounts // only messages that came back
 	postponed postponing
+	arrived   map[Seq]arrivals // only dead letters that some of their targets have
+	backlog   backlog
+	parks     bool // see NoteParks
 	delayed   delays
 	schedule  schedule   // only with cfg.ByDeadline
 	fair      *subqueues // nil unless cfg.Fair or cfg.Keyed; see useSubqueues
@@ -41,7 +47,7 @@ type Machine struct {
 
 // New returns an empty queue. now is the time of its creation.
 func New(cfg Config, now Time) *Machine {
-	m := &Machine{cfg: cfg, lastUsed: now}
+	m := &Machine{cfg: cfg, lastUsed: now, backlog: backlog{layout: layoutID(cfg.Layout)}}
 	m.grow(max(cfg.MaxPriority, 0) + 1)
 	m.consumers.single, m.consumers.relievers = cfg.SingleActive, cfg.PriorityTakesOver
 	m.useSubqueues()
@@ -94,12 +100,14 @@ const (
 
 // Enqueue offers one message to the queue. It appends to out the deliveries that the
 // message makes possible, the messages that are dropped because of a limit, and those that
-// have expired.
+// have expired. A dead letter that comes back to its held key is always accepted: the messages that fill the queue,
+// or that repeat it, may be waiting for this very one.
 func (m *Machine) Enqueue(now Time, msg Message, out *Output) Verdict {
-	if msg.Value != nil && m.HasValue(*msg.Value) {
+	back := msg.Back != nil && m.IsHeld(*msg.Back)
+	if !back && msg.Value != nil && m.HasValue(*msg.Value) {
 		return Duplicate
 	}
-	if m.Refuses(msg.BodyBytes) {
+	if !back && m.Refuses(msg.BodyBytes) {
 		if m.cfg.Overflow == RejectPublishDLX && m.cfg.HasDLX {
 			return RefusedToDLX
 		}
@@ -118,7 +126,7 @@ func (m *Machine) Enqueue(now Time, msg Message, out *Output) Verdict {
 	}
 	deadline := m.deadline(now, msg.TTLMillis)
 	var pos uint64
-	if msg.Back != nil && m.IsHeld(*msg.Back) {
+	if back {
 		level, pos = m.takeBack(*msg.Back, msg.Entry, deadline, out).Split()
 	} else {
 		pos = m.levels[level].push(msg.Entry, deadline)
@@ -171,7 +179,10 @@ func (m *Machine) Dispatch(now Time, out *Output) {
 // level, or of the next subqueue in a fair queue. Expired messages in front of it are dropped. If too
 // many messages are moving, consumers wait for that, but a client that polls would take the queue for empty.
 func (m *Machine) head(now Time, polled bool, out *Output) (*list, int, *page, uint64) {
-	left, ranked := m.used, false
+	left, ranked, readyBefore := m.used, false, m.ready
+	if m.HasBacklog() {
+		m.findOldest()
+	}
 	if m.fair != nil {
 		left = m.fair.turns(m.levels)
 	} else if left > 1 {
@@ -206,6 +217,9 @@ func (m *Machine) head(now Time, polled bool, out *Output) (*list, int, *page, u
 				m.kill(l, level, p, pos, Expired, out)
 				continue
 			}
+			if m.HasBacklog() && m.behindBacklog(level, pos) {
+				break
+			}
 			if ref := p.entries[pos%pageLen].Ref; m.Resident != nil && !m.Resident(ref) {
 				out.Fetch = ref
 				return nil, 0, nil, 0
@@ -217,8 +231,16 @@ func (m *Machine) head(now Time, polled bool, out *Output) (*list, int, *page, u
 					continue
 				}
 			}
+			if m.HasBacklog() {
+				if subqueue, ok := m.backlogSubqueue(makeSeq(level, pos), p.entries[pos%pageLen].Ref); ok && m.busy(subqueue) {
+					break
+				}
+			}
 			return l, level, p, pos
 		}
+	}
+	if m.HasBacklog() && m.ready < readyBefore { // it may be the turn of another era now
+		return m.head(now, polled, out)
 	}
 	return nil, 0, nil, 0
 }
@@ -226,6 +248,9 @@ func (m *Machine) head(now Time, polled bool, out *Output) (*list, int, *page, u
 func (m *Machine) handOut(l *list, level int, p *page, pos uint64, c *Consumer, noAck bool, out *Output) Delivery {
 	if m.fair != nil {
 		m.fair.served(level, pos)
+		if subqueue, ok := m.backlogSubqueue(makeSeq(level, pos), p.entries[pos%pageLen].Ref); ok {
+			m.backlog.addBusy(subqueue, makeSeq(level, pos))
+		}
 	}
 	e := p.entries[pos%pageLen]
 	m.ready--
@@ -254,6 +279,9 @@ func (m *Machine) handOut(l *list, level int, p *page, pos uint64, c *Consumer, 
 func (m *Machine) forget(s Seq, e Entry, out *Output) {
 	if len(m.returns) > 0 {
 		delete(m.returns, s)
+	}
+	if len(m.arrived) > 0 {
+		delete(m.arrived, s)
 	}
 	if m.values != nil {
 		m.values.remove(s)

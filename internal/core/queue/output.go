@@ -89,6 +89,7 @@ type Fact struct {
 	ReturnCounts ReturnCounts
 	Reason       Reason
 	Entry        Entry
+	Note         uint64 // only for Died; see notes.go
 }
 
 // Delivery is the effect of handing a message to a consumer.

@@ -35,6 +35,11 @@ type Settings struct {
 	// Keyed: messages with the same value of Subqueue are handed out one at a time, and the next one
 	// when the one before is done. A queue can be Fair or Keyed, but not both.
 	Keyed bool
+	// Layout says how a policy makes the queue Fair or Keyed, "" if none does. It has to differ whenever
+	// a message would get another subqueue; see backlog.go.
+	Layout string
+	// KeepsSurplus: a new length limit drops nothing if the queue refuses messages, as in a quorum queue.
+	KeepsSurplus bool
 	// Deduplicates: the queue takes no message whose Value another one in it has.
 	Deduplicates bool
 	// HoldKeysBy is set if a queue that is Keyed holds the keys of messages that consumers have given up; see
@@ -59,21 +64,26 @@ func (m *Machine) RestoreSettings(s Settings) {
 //   - Messages beyond a length limit are dropped from the head at once. A classic queue
 //     does this even if it refuses new messages. A quorum queue that refuses new
 //     messages keeps what it has.
-//   - The time after which an unused queue expires counts from its last use.
+//   - The time after which an unused queue expires counts from its last use. The host
+//     calls Touch if that time changes.
 //   - The delivery limit and the retry delay apply to messages that come back from now
 //     on.
 //   - Dead letters that are already moving without AtLeastOnce continue as before.
 //   - HoldKeysBy applies to dead letters from now on. If it changes, all keys are released.
-//   - Fair and Keyed apply to messages that are published from now on. The others take
-//     their turns as if they had no value.
+//   - Fair and Keyed apply to messages that are published from now on. With a new Layout,
+//     the others come first.
 //   - Deduplicates applies to messages that are published from now on. They are not compared
 //     with the others.
 func (m *Machine) Reconfigure(s Settings, out *Output) {
-	before := m.cfg.ByDeadline
+	before, layout := m.cfg.ByDeadline, m.cfg.Layout
 	if s.HoldKeysBy != m.cfg.HoldKeysBy {
 		m.ReleaseKeys("", true, out)
 	}
 	m.cfg.Settings, m.surplus = s, false
+	if s.Layout != layout {
+		m.fair = nil // its values are those of another header
+		m.changeLayout(len(m.levels), out)
+	}
 	m.useSubqueues()
 	m.useValues()
 	if s.ByDeadline && !before {
@@ -82,15 +92,19 @@ func (m *Machine) Reconfigure(s Settings, out *Output) {
 	} else if !s.ByDeadline {
 		m.schedule = schedule{}
 	}
-	if s.Overflow == DropHead || !m.cfg.CountCrashes {
+	if !m.keepsSurplus(s) {
 		m.dropSurplus(out)
 	}
+}
+
+func (m *Machine) keepsSurplus(s Settings) bool {
+	return s.Overflow != DropHead && (m.cfg.CountCrashes || s.KeepsSurplus)
 }
 
 // Surplus returns how many messages Reconfigure would drop with these settings, and the
 // size of their bodies. If the last of them are in a cold page, this is an estimate.
 func (m *Machine) Surplus(s Settings) (messages int, bodyBytes int64) {
-	if s.Overflow != DropHead && m.cfg.CountCrashes || s.MaxLength < 0 && s.MaxLengthBytes < 0 {
+	if m.keepsSurplus(s) || s.MaxLength < 0 && s.MaxLengthBytes < 0 {
 		return 0, 0
 	}
 	length, size := int64(m.ready+m.delayed.count), m.readyBytes+m.delayed.bytes

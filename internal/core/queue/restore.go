@@ -33,6 +33,9 @@ func (m *Machine) RestoreAgain(s Seq, e Entry, enqueued Time, ttlMillis int64, b
 	if back {
 		m.readyBytes += int64(e.BodyBytes) - int64(at.BodyBytes)
 		delete(m.returns, s)
+		delete(m.arrived, s)
+		m.addBack(s)
+		e.Flags |= backFlag
 		p.replace(s.pos(), e, m.deadline(enqueued, ttlMillis))
 	} else {
 		at.Ref = e.Ref
@@ -50,6 +53,9 @@ func (m *Machine) RestoreSettled(from, to Seq, free func(Entry)) {
 		m.readyBytes -= int64(e.BodyBytes)
 		if len(m.returns) > 0 {
 			delete(m.returns, makeSeq(from.level(), pos))
+		}
+		if len(m.arrived) > 0 {
+			delete(m.arrived, makeSeq(from.level(), pos))
 		}
 		free(e)
 	})
@@ -86,6 +92,7 @@ func (m *Machine) RestoreDied(s Seq, why Reason) {
 	})
 	if why == Holding {
 		m.held.unknown = append(m.held.unknown, s)
+		delete(m.arrived, s)
 	}
 }
 
@@ -94,6 +101,7 @@ func (m *Machine) RestoreDied(s Seq, why Reason) {
 // again before these facts are logged, this counts as the same crash.
 func (m *Machine) Restored(now Time, out *Output) {
 	m.restoreHeld(out)
+	m.countBack()
 	if m.cfg.CountCrashes {
 		m.countCrashes(out)
 	} else {
