@@ -71,9 +71,9 @@ func (q *request) exportDefinitions() error {
 // which changes nothing. strict=true refuses a file if any object would end up different
 // from the file.
 func (q *request) importDefinitions() error {
-	o := definitions.Options{User: q.Caller.Name}
+	o := definitions.Options{User: q.Caller.Name, DryRun: q.DryRun()}
 	var wantsReport bool
-	for name, field := range map[string]*bool{"strict": &o.Strict, "dry-run": &o.DryRun, "report": &wantsReport} {
+	for name, field := range map[string]*bool{"strict": &o.Strict, "report": &wantsReport} {
 		if text := q.HTTP.URL.Query().Get(name); text != "" {
 			var err error
 			if *field, err = strconv.ParseBool(text); err != nil {

@@ -133,6 +133,7 @@ func (a *API) addSettingRoutes() {
 	for _, path := range []string{"definitions", "all-configuration", "definitions/*"} {
 		a.add(path, httpapi.Administer, handlers{
 			http.MethodGet: r.exportDefinitions, http.MethodPost: r.importDefinitions, http.MethodDelete: r.forgetDefinitions})
+		a.AllowDryRun(path, http.MethodPost)
 	}
 
 	a.get("feature-flags", httpapi.Manage, r.listFeatureFlags)

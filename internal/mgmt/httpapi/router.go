@@ -72,6 +72,7 @@ type route struct {
 type endpoint struct {
 	access  Access
 	handler Handler
+	dryRun  bool // see AllowDryRun
 }
 
 // Page generates a page outside /api that needs no login. Its result is sent after the
@@ -124,11 +125,11 @@ func (a *Router) Handle(method, path string, need Access, h Handler) {
 	key := routeKey(segments)
 	for _, r := range a.routes[key] {
 		if slices.Equal(r.segments, segments) {
-			r.methods[method] = endpoint{need, h}
+			r.methods[method] = endpoint{access: need, handler: h}
 			return
 		}
 	}
-	a.routes[key] = append(a.routes[key], route{segments, map[string]endpoint{method: {need, h}}})
+	a.routes[key] = append(a.routes[key], route{segments, map[string]endpoint{method: {access: need, handler: h}}})
 }
 
 // Get adds a path for GET.
@@ -462,6 +463,9 @@ func (q *Request) admit() (do endpoint, err error) {
 		return do, &Failure{Status: http.StatusForbidden, Err: "not_authorised", Reason: err.Error()}
 	}
 	if err := q.authorize(do.access); err != nil {
+		return do, err
+	}
+	if err := checkSafeguards(q.HTTP, do); err != nil {
 		return do, err
 	}
 	q.List, err = parseQuery(q.HTTP.URL.Query())

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -27,6 +28,7 @@ func (s *settings) addPolicies(r *httpapi.Router) {
 		r.Get(x.path+"/*/*", x.one, s.getPolicy(x.kind))
 		s.put(r, x.path+"/*/*", x.one, s.putPolicy(x.kind))
 		s.delete(r, x.path+"/*/*", x.one, s.deletePolicy(x.kind))
+		r.AllowDryRun(x.path+"/*/*", http.MethodPut, http.MethodDelete)
 	}
 }
 
@@ -101,7 +103,7 @@ func (s *settings) deletePolicy(kind catalog.Kind) httpapi.Handler {
 			return err
 		}
 		k := catalog.Key{Kind: kind, VHost: vhost, Name: q.Params[1]}
-		if _, there := s.Store.Catalog().Get(k); there && dryRun(q) {
+		if _, there := s.Store.Catalog().Get(k); there && q.DryRun() {
 			return s.previewPolicies(q, vhost, catalog.Change{Entry: catalog.Entry{Key: k}, Delete: true})
 		}
 		return s.remove(q, k)
@@ -110,12 +112,15 @@ func (s *settings) deletePolicy(kind catalog.Kind) httpapi.Handler {
 
 // storePolicy stores the policy that an object describes.
 func (s *settings) storePolicy(q *httpapi.Request, kind catalog.Kind, vhost, name string, options map[string]any) error {
+	if err := httpapi.RefuseDryRunIn(options); err != nil {
+		return err
+	}
 	p, err := policyOf(kind, name, options)
 	if err != nil {
 		return invalid(err.Error())
 	}
 	e := p.Entry(kind, vhost, name)
-	if dryRun(q) {
+	if q.DryRun() {
 		return s.previewPolicies(q, vhost, catalog.Change{Entry: e})
 	}
 	_, there := s.Store.Catalog().Get(e.Key)

@@ -81,9 +81,6 @@ func (s *settings) explain(q *httpapi.Request, vhost string, t policy.Type, exis
 		{"effective_policy_definition", httpapi.Table(policy.Effective(applied.Definitions()))}, {"policies", rows}})
 }
 
-// dryRun tells whether the caller only wants to know what a change would do.
-func dryRun(q *httpapi.Request) bool { return q.HTTP.URL.Query().Get("dry-run") == "true" }
-
 // previewPolicies answers with what changes of a virtual host's policies would do. The
 // totals come first, then each queue and exchange for which something changes.
 func (s *settings) previewPolicies(q *httpapi.Request, vhost string, changes ...catalog.Change) error {
