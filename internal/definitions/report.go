@@ -58,6 +58,14 @@ type Report struct {
 	Objects map[string]map[Outcome]int `json:"objects"`
 	// Remarks explain the objects that did not simply end up as in the file.
 	Remarks []Remark `json:"remarks"`
+	// Shovels are the only objects that act by themselves once they are imported, also on other brokers.
+	Shovels []Shovel `json:"shovels,omitempty"`
+}
+
+// Shovel names a shovel of a file.
+type Shovel struct {
+	VHost string `json:"vhost"`
+	Name  string `json:"name"`
 }
 
 func newReport() *Report {

@@ -266,6 +266,7 @@ func (im *importer) parameter(vhost, name string, o *object) (Outcome, string) {
 		if _, err := shovel.Parse(name, fields); err != nil && outcome != Refused {
 			return Kept, "the shovel cannot work here: " + strings.ReplaceAll(err.Error(), "\n", "; ")
 		}
+		im.report.Shovels = append(im.report.Shovels, Shovel{vhost, name})
 		return outcome, why
 	}
 	if outcome == Refused {

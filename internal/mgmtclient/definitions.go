@@ -30,6 +30,11 @@ func (c *Client) ImportDefinitions(ctx context.Context, vhost string, query url.
 	return report, err
 }
 
+// ImportIntoRabbitMQ imports a file, and expects no report.
+func (c *Client) ImportIntoRabbitMQ(ctx context.Context, vhost string, file []byte) error {
+	return c.Send(ctx, Request{Method: http.MethodPost, Path: definitionsPath(vhost), Body: json.RawMessage(file)}, nil)
+}
+
 // Features describes what is in use on a RabbitMQ besides queues and exchanges.
 type Features struct {
 	Product, Version string

@@ -1,7 +1,6 @@
 package ctl
 
 import (
-	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -75,15 +74,8 @@ func previewFlag() flag {
 
 // previewPolicy prints what a change of a policy would do.
 func (c *call) previewPolicy(method, path string, body any) error {
-	overview, err := c.api.Object(c.ctx(), "/overview")
-	if err != nil {
-		return err
-	}
-	if overview.Text("warren_version") == "" {
-		return errors.New("RabbitMQ has no dry run, and would make the change: nothing was sent") // it ignores the parameter
-	}
 	var effects mgmtclient.Object
-	err = c.api.Send(c.ctx(), mgmtclient.Request{Method: method, Path: path, Query: url.Values{"dry-run": {"true"}}, Body: body}, &effects)
+	err := c.api.Send(c.ctx(), mgmtclient.Request{Method: method, Path: path, Query: url.Values{"dry-run": {"true"}}, Body: body}, &effects)
 	if err != nil {
 		return err
 	}

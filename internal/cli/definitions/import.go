@@ -42,6 +42,9 @@ parameters are replaced.
 What WarrenMQ does not support is kept for the next export, and the report lists it.
 With --strict this is an error, and so is an existing queue that differs.
 
+A RabbitMQ imports the file by its own rules. It has no dry run and gives no report, so
+with --dry-run, --strict or --json nothing is sent to it.
+
 Exit status: 0 imported, 1 refused.`,
 		Example: `  warren definitions import definitions.json --dry-run
   warren definitions import definitions.json
@@ -61,8 +64,19 @@ Exit status: 0 imported, 1 refused.`,
 				return err
 			}
 			defer c.Close()
-			query := url.Values{"report": {"true"}, "dry-run": {strconv.FormatBool(dryRun)}, "strict": {strconv.FormatBool(strict)}}
-			answer, err := c.ImportDefinitions(cmd.Context(), t.vhost, query, bytes.TrimPrefix(raw, []byte("\ufeff")))
+			raw = bytes.TrimPrefix(raw, []byte("\ufeff"))
+			about, err := c.Overview(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if about.Warren == "" && !dryRun {
+				return importIntoRabbitMQ(cmd, c, t.vhost, raw, strict || asJSON)
+			}
+			query := url.Values{"report": {"true"}, "strict": {strconv.FormatBool(strict)}}
+			if dryRun {
+				query.Set("dry-run", "true")
+			}
+			answer, err := c.ImportDefinitions(cmd.Context(), t.vhost, query, raw)
 			report, err := reportOf(answer, err)
 			if report == nil {
 				return err
@@ -80,6 +94,18 @@ Exit status: 0 imported, 1 refused.`,
 	f.BoolVar(&strict, "strict", false, "refuse the file if anything in it would not be exactly as described")
 	f.BoolVar(&asJSON, "json", false, "print the report as a JSON object, for programs")
 	return cmd
+}
+
+// importIntoRabbitMQ imports a file into a broker that gives no report, and ignores what else it is asked for.
+func importIntoRabbitMQ(cmd *cobra.Command, c *mgmtclient.Client, vhost string, file []byte, needsReport bool) error {
+	if needsReport {
+		return fmt.Errorf("%s is a RabbitMQ, which gives no report for --strict or --json: nothing was sent", c.Address())
+	}
+	if err := c.ImportIntoRabbitMQ(cmd.Context(), vhost, file); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "imported into the RabbitMQ at %s, which gives no report\n", c.Address())
+	return err
 }
 
 func oneFile(cmd *cobra.Command, args []string) error {
@@ -103,7 +129,9 @@ func reportOf(answer json.RawMessage, err error) (*definitions.Report, error) {
 	var refused struct {
 		Report *definitions.Report `json:"report"`
 	}
+	var notSent *mgmtclient.NotSentError
 	switch {
+	case errors.As(err, &notSent):
 	case !errors.As(err, &status):
 		return nil, fmt.Errorf("%w; the file may or may not have been imported: import it again, which does no harm", err)
 	case status.Code == http.StatusBadRequest && json.Unmarshal(status.Body, &refused) == nil && refused.Report != nil:
@@ -126,6 +154,12 @@ func print(cmd *cobra.Command, r *definitions.Report, verb string, asJSON bool, 
 			}
 		}
 		if refused == nil {
+			for _, s := range r.Shovels {
+				line := fmt.Sprintf("note: shovel '%s' in vhost '%s' takes messages from its source as soon as a broker has this file", s.Name, s.VHost)
+				if _, err := fmt.Fprintln(out, stdio.OneLine(line)); err != nil {
+					return err
+				}
+			}
 			_, err := fmt.Fprintf(out, "%s: %s\n", verb, r.Summary())
 			return err
 		}
