@@ -456,11 +456,6 @@ func TestDoctorsCommandsMend(t *testing.T) {
 				continue
 			}
 			done[line] = true
-			if words[1] == "ctl" {
-				words = append(words, "--api", m.API)
-			} else {
-				words = append(words, "--url", m.URL)
-			}
 			if got := clitest.Run(t, "", words[1:]...); got.Code != command.ExitOK {
 				t.Errorf("%s: %+v", line, got)
 			}

@@ -54,7 +54,7 @@ func ExamineOverAMQP(conn *amqp.Connection, vhost string, first, second *Look, o
 			return nil, err
 		}
 		if len(notes) > 0 {
-			damaged = append(damaged, checks.Damaged(vhost, &n.Network, notes, "warren topology apply QUEUE (with the name of any work queue)"))
+			damaged = append(damaged, checks.Damaged(vhost, &n.Network, notes, checks.ApplyTopology(o.Broker, vhost)))
 		}
 	}
 	r := checks.ExamineLengths(first, second, withNetworks(first, o), damaged)

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/warrenmq/warren/internal/amqp"
 	"github.com/warrenmq/warren/internal/core/exchange"
@@ -14,6 +16,7 @@ import (
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
 	"github.com/warrenmq/warren/internal/mgmtclient/rows"
 	"github.com/warrenmq/warren/internal/policy"
+	"github.com/warrenmq/warren/internal/suggest"
 )
 
 // examinedBytes is about how much memory the examination of one queue takes.
@@ -41,7 +44,7 @@ func (q *request) examine() error {
 	}
 	defer release()
 	look := q.look()
-	r := checks.Examine(look, nil, checks.Options{Networks: checks.NetworksIn(look)})
+	r := checks.Examine(look, nil, checks.Options{Networks: checks.NetworksIn(look), Broker: q.suggestions()})
 	r.Unexamined = []string{fmt.Sprintf("%s, %s, %s, %s, %s: run warren doctor, which looks twice and knows the toolkit's topology",
 		checks.GrowingBacklog, checks.RedeliveryLoop, checks.DeadLettersStuck, checks.NetworkDamaged, checks.NoMessageID)}
 	if !look.Monitors {
@@ -56,6 +59,21 @@ func (q *request) examine() error {
 	}
 	q.SendJSON(http.StatusOK, text)
 	return nil
+}
+
+// suggestions returns this broker as the caller reaches it, for commands. A container may map the port for AMQP, so that is a guess.
+func (q *request) suggestions() suggest.Broker {
+	api := url.URL{Scheme: "http", Host: q.HTTP.Host}
+	if q.HTTP.TLS != nil {
+		api.Scheme = "https"
+	}
+	secure, port := false, 0
+	for _, l := range q.api.Listeners() {
+		if strings.HasPrefix(l.Protocol, "amqp") && (port == 0 || l.TLS == (q.HTTP.TLS != nil)) {
+			secure, port = l.TLS, l.Port
+		}
+	}
+	return suggest.BehindAPI(api.String(), q.Caller.Name, secure, port)
 }
 
 // look describes the broker as its own API does to the caller.

@@ -20,3 +20,22 @@ func (c *Client) HasConnection(ctx context.Context, name string) (bool, error) {
 		return json.Unmarshal(r.Properties, &p) == nil && p.Name == name // RabbitMQ writes an empty object as []
 	}), err
 }
+
+// AMQPPort returns a port on which the broker listens for AMQP, if possible one with TLS or without as secure says. It is 0
+// if the user may not see the listeners.
+func (c *Client) AMQPPort(ctx context.Context, secure bool) (port int, withTLS bool, err error) {
+	var overview struct {
+		Listeners []struct {
+			Protocol string `json:"protocol"`
+			Port     int    `json:"port"`
+		} `json:"listeners"`
+	}
+	err = c.get(ctx, "/overview", &overview)
+	withTLS = secure
+	for _, l := range overview.Listeners {
+		if has := l.Protocol == "amqp/ssl"; (has || l.Protocol == "amqp") && (port == 0 || has == secure) {
+			port, withTLS = l.Port, has
+		}
+	}
+	return port, withTLS, err
+}

@@ -1,9 +1,12 @@
 package suggest
 
 import (
+	"cmp"
 	"fmt"
+	"net"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -21,8 +24,8 @@ type Broker struct {
 	Flags []string
 }
 
-// Command returns a command of warren, such as verb "dlq redrive", for a virtual host. The flags alternate with their
-// values; a value that may be a user's text belongs in the same word as its flag: "--from-queue=" + name.
+// Command returns a command of warren, such as verb "dlq redrive", for a virtual host. A flag's value that may be a
+// user's text belongs in the same word as its flag: "--from-queue=" + name.
 func (b Broker) Command(vhost, verb string, names []string, flags ...string) string {
 	flags = append(slices.Clone(flags), "--url", b.URL+"/"+url.PathEscape(vhost))
 	switch {
@@ -63,4 +66,18 @@ func Quote(s string) string {
 		}
 	}
 	return "$'" + b.String() + "'"
+}
+
+// BehindAPI guesses the broker of a management API: it is on the same host. port is its port for AMQP, 0 for the usual one.
+func BehindAPI(api, user string, secure bool, port int) Broker {
+	u, host := url.URL{Scheme: "amqp", User: url.User(user)}, ""
+	if parsed, err := url.Parse(api); err == nil {
+		host = parsed.Hostname()
+	}
+	usual := 5672
+	if secure {
+		u.Scheme, usual = "amqps", 5671
+	}
+	u.Host = net.JoinHostPort(host, strconv.Itoa(cmp.Or(port, usual)))
+	return Broker{URL: u.String(), API: api, Guessed: true}
 }

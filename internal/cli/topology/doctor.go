@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"github.com/warrenmq/warren/internal/cli/stdio"
 	"github.com/warrenmq/warren/internal/doctor"
 	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/suggest"
 )
 
 // examine has the flags of doctor.
@@ -113,8 +115,17 @@ func (e *examine) report(cmd *cobra.Command) (*doctor.Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	e.options.Broker = e.to.Suggestions(uri)
 	if c != nil {
 		defer c.Close()
+		if !e.to.Named() || c.Host() != uri.Host {
+			port, secure, err := c.AMQPPort(cmd.Context(), strings.HasPrefix(c.Address(), "https://"))
+			if err != nil {
+				return nil, err
+			}
+			e.options.Broker.URL = suggest.BehindAPI(c.Address(), c.User(), secure, port).URL
+		}
+		e.options.Broker.API, e.options.Broker.Guessed = c.Address(), true // the findings are about the broker of the API
 		return e.throughAPI(cmd.Context(), c)
 	}
 	if cmd.Flags().Changed("vhost") {

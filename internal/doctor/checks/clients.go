@@ -124,7 +124,7 @@ func (x *examination) publishing() {
 			x.add(Finding{Unroutable, Loss, p.vhost, "publisher of user " + p.user,
 				fmt.Sprintf("%s found no queue and were dropped, on %s", count(int(lost[p]), "message"), some(list)),
 				"these messages are lost, because no queue was bound to the exchange for their routing key",
-				"warren bind EXCHANGE QUEUE --routing-key KEY; and in the program publish with mandatory true, and read the returns"})
+				x.suggestBind(p.vhost, "EXCHANGE", "QUEUE", "KEY") + " ; and in the program publish with mandatory true, and read the returns"})
 		}
 	}
 }

@@ -84,7 +84,7 @@ func TestConsumerTimeouts(t *testing.T) {
 func TestMendingCommands(t *testing.T) {
 	l := look("3.10.8", rows.Queue{Name: "it's (new)", Type: "quorum", Arguments: rows.Table{"x-dead-letter-exchange": ""}})
 	r := Examine(l, nil, Options{})
-	want := `warren ctl set_policy --vhost / --priority 100 --apply-to queues 'mend-it'\''s (new)' '^it'\''s \(new\)$' '{"delivery-limit":20}'`
+	want := `warren ctl set_policy 'mend-it'\''s (new)' '^it'\''s \(new\)$' '{"delivery-limit":20}' --priority=100 --apply-to=queues --url /%2F`
 	if len(r.Findings) != 1 || r.Findings[0].Mend != want {
 		t.Errorf("%+v, want %s", r.Findings, want)
 	}

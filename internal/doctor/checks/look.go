@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/mgmtclient/rows"
+	"github.com/warrenmq/warren/internal/suggest"
 )
 
 // Look is the state of a broker at one time, according to its management API.
@@ -37,6 +38,8 @@ type Options struct {
 	Sampled bool
 	// Networks are the delay networks that may be there.
 	Networks []Network
+	// Broker is where the commands of the findings go.
+	Broker suggest.Broker
 }
 
 // Place is a queue or exchange of a virtual host.

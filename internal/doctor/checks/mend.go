@@ -2,11 +2,11 @@ package checks
 
 import (
 	"encoding/json"
-	"fmt"
 	"maps"
 	"strings"
 
 	"github.com/warrenmq/warren/internal/mgmtclient/rows"
+	"github.com/warrenmq/warren/internal/suggest"
 )
 
 // deadLetterKeyPolicy is the policy key that names the queue for dead letters. It is only
@@ -46,7 +46,7 @@ func (x *examination) writeCommands() {
 func (x *examination) command(p Place) string {
 	q, first := x.queues[p], ""
 	if key, isNew := x.wanted[p][deadLetterKeyPolicy].(string); isNew {
-		first = fmt.Sprintf("warren declare queue %s && ", quote(key))
+		first = x.suggest(p.VHost, "declare queue", key) + " && "
 	}
 	definition := map[string]any{}
 	maps.Copy(definition, q.Policy)
@@ -55,8 +55,22 @@ func (x *examination) command(p Place) string {
 	if err != nil {
 		text = []byte("{}") // this cannot fail, because the values were read from JSON
 	}
-	return first + fmt.Sprintf("warren ctl set_policy --vhost %s --priority 100 --apply-to queues %s %s %s", quote(p.VHost),
-		quote("mend-"+p.Name), quote("^"+escapeRegexp(p.Name)+"$"), quote(string(text)))
+	return first + x.o.Broker.Command(p.VHost, "ctl set_policy", []string{"mend-" + p.Name, "^" + escapeRegexp(p.Name) + "$", string(text)},
+		"--priority=100", "--apply-to=queues")
+}
+
+// suggest returns a command about one queue or exchange.
+func (x *examination) suggest(vhost, verb, name string, flags ...string) string {
+	return x.o.Broker.Command(vhost, verb, []string{name}, flags...)
+}
+
+func (x *examination) suggestBind(vhost, exchange, queue, key string) string {
+	return x.o.Broker.Command(vhost, "bind", []string{exchange, queue}, "--routing-key="+key)
+}
+
+// ApplyTopology is the advice for a delay network that lacks something.
+func ApplyTopology(b suggest.Broker, vhost string) string {
+	return b.Command(vhost, "topology apply", []string{"QUEUE"}) + " (with the name of any work queue)"
 }
 
 func escapeRegexp(s string) string {

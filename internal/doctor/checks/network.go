@@ -98,7 +98,9 @@ func (x *examination) inspect(vhost string, n *Network) {
 		x.add(Finding{LostAndFound, Risk, vhost, "queue " + q.Name,
 			fmt.Sprintf("%s whose work queue or dead-letter queue was not there", count(q.Messages, "message")),
 			"nothing is lost yet, but nobody handles these messages: they are retries, delayed messages or dead letters of a queue that somebody deleted",
-			fmt.Sprintf("look at them (warren dlq ls %[1]s), create the queue again (warren topology apply QUEUE) and send them to it (warren dlq redrive %[1]s --from-queue QUEUE), or delete them (warren dlq purge %[1]s --all)", quote(q.Name))})
+			fmt.Sprintf("look at them: %s ; create the queue again: %s ; and send them to it: %s ; or delete them: %s",
+				x.suggest(vhost, "dlq ls", q.Name), x.suggest(vhost, "topology apply", "QUEUE"),
+				x.suggest(vhost, "dlq redrive", q.Name, "--from-queue=QUEUE"), x.suggest(vhost, "dlq purge", q.Name, "--all"))})
 	}
 	if there == 0 {
 		return // the network is not in use here
@@ -113,7 +115,7 @@ func (x *examination) inspect(vhost string, n *Network) {
 		return
 	}
 	if notes, missing := n.Damage(x.now, vhost); len(notes) > 0 {
-		mend := "warren topology apply QUEUE (with the name of any work queue)"
+		mend := ApplyTopology(x.o.Broker, vhost)
 		if !missing {
 			mend = "remove what differs (warren unbind, or warren delete once it is empty), then " + mend
 		}

@@ -2,6 +2,7 @@ package checks
 
 import (
 	"fmt"
+	"net/url"
 
 	"github.com/warrenmq/warren/internal/mgmtclient/rows"
 )
@@ -47,13 +48,13 @@ func (x *examination) leadsNowhere(q *rows.Queue, exchange string) (why, mend st
 		if key == "" || x.queues[Place{q.VHost, key}] != nil {
 			return "", ""
 		}
-		return fmt.Sprintf("its dead letters go to queue %s, which does not exist", key), "warren declare queue " + quote(key)
+		return fmt.Sprintf("its dead letters go to queue %s, which does not exist", key), x.suggest(q.VHost, "declare queue", key)
 	}
 	p := Place{q.VHost, exchange}
 	e := x.exchanges[p]
 	if e == nil {
 		return fmt.Sprintf("its dead-letter exchange %s does not exist", exchange),
-			fmt.Sprintf("warren declare exchange %s, and bind a queue to it: warren bind %s QUEUE --routing-key %s", quote(exchange), quote(exchange), quote(orAny(key, q.Name)))
+			x.suggest(q.VHost, "declare exchange", exchange) + " ; and bind a queue to it: " + x.suggestBind(q.VHost, exchange, "QUEUE", orAny(key, q.Name))
 	}
 	if x.alternate(p) != "" {
 		return "", ""
@@ -64,7 +65,7 @@ func (x *examination) leadsNowhere(q *rows.Queue, exchange string) (why, mend st
 		}
 	}
 	return fmt.Sprintf("no queue is bound to its dead-letter exchange %s (%s) for them", exchange, e.Type),
-		fmt.Sprintf("warren declare queue %s && warren bind %s %s --routing-key %s", quote(q.Name+".dlq"), quote(exchange), quote(q.Name+".dlq"), quote(orAny(key, q.Name)))
+		x.suggest(q.VHost, "declare queue", q.Name+".dlq") + " && " + x.suggestBind(q.VHost, exchange, q.Name+".dlq", orAny(key, q.Name))
 }
 
 func orAny(key, otherwise string) string {
@@ -99,7 +100,7 @@ func (x *examination) alsoAtLeastOnce(q *rows.Queue, overflow string) string {
 	_, byArgument := q.Arguments["x-overflow"]
 	switch {
 	case q.Type != "quorum":
-		return "declare the queue as a quorum queue under another name: warren topology apply NAME"
+		return "declare the queue as a quorum queue under another name: " + x.suggest(q.VHost, "topology apply", "NAME")
 	case byArgument && overflow != "reject-publish" && !x.warren():
 		return "delete the queue and declare it again with x-overflow reject-publish: the argument takes precedence over policies"
 	}
@@ -176,9 +177,9 @@ func (x *examination) stuck() {
 			continue
 		}
 		exchange, _ := q.Argument("x-dead-letter-exchange").(string)
-		mend := fmt.Sprintf("warren bind %s QUEUE --routing-key KEY", quote(orAny(exchange, "EXCHANGE")))
+		mend := x.suggestBind(q.VHost, orAny(exchange, "EXCHANGE"), "QUEUE", "KEY")
 		if x.network[placeOf(q)] {
-			mend = "warren topology apply QUEUE (with the name of any work queue): it puts the network and its alternate exchange in order"
+			mend = ApplyTopology(x.o.Broker, q.VHost) + ": it puts the network and its alternate exchange in order"
 		}
 		x.add(Finding{DeadLettersStuck, Loss, q.VHost, "queue " + q.Name,
 			fmt.Sprintf("%s could not be handed to exchange %s in both readings, %v apart", count(q.DeadLettering, "dead letter"), orAny(exchange, "(default)"), x.o.Interval),
@@ -197,7 +198,8 @@ func (x *examination) waiting() {
 			x.add(Finding{KeysHeld, Risk, q.VHost, "queue " + q.Name,
 				count(q.HeldKeys, "key") + " held by dead letters",
 				"messages with these keys are not delivered until the dead letters come back or somebody releases the keys",
-				"redrive the dead letters: warren dlq redrive DEAD-LETTER-QUEUE --all; or release the keys: DELETE /api/queues/VHOST/QUEUE/held-keys"})
+				"redrive the dead letters: " + x.suggest(q.VHost, "dlq redrive", "DEAD-LETTER-QUEUE", "--all") +
+					" ; or release the keys: DELETE /api/queues/" + url.PathEscape(q.VHost) + "/" + url.PathEscape(q.Name) + "/held-keys"})
 		}
 		switch p := placeOf(q); {
 		case x.lost[p]:
@@ -205,18 +207,19 @@ func (x *examination) waiting() {
 			x.add(Finding{DeadLettersWait, Suspicion, q.VHost, "queue " + q.Name,
 				fmt.Sprintf("%s, and no consumer", count(q.Messages, "dead letter")),
 				"nobody has noticed this failed work; if the queue has a length limit or a time to live, the broker deletes it in the end",
-				fmt.Sprintf("look at them: warren dlq ls %[1]s; send them back once the cause is fixed: warren dlq redrive %[1]s --all; or delete them: warren dlq purge %[1]s --all", quote(q.Name))})
+				fmt.Sprintf("look at them: %s ; send them back once the cause is fixed: %s ; or delete them: %s",
+					x.suggest(q.VHost, "dlq ls", q.Name), x.suggest(q.VHost, "dlq redrive", q.Name, "--all"), x.suggest(q.VHost, "dlq purge", q.Name, "--all"))})
 		case x.deadLetters[p]:
 		case consumers == 0 && q.Ready > 0 && q.Argument("x-message-ttl") == nil:
 			x.add(Finding{NoConsumer, Risk, q.VHost, "queue " + q.Name,
 				fmt.Sprintf("%s ready, and no consumer", count(q.Ready, "message")),
 				"nobody handles them; if memory or disk space runs out, the broker blocks all publishers; if the queue has a length limit, it drops the oldest",
-				fmt.Sprintf("start its consumer; or if nobody needs the queue any more: warren delete queue %s", quote(q.Name))})
+				"start its consumer; or if nobody needs the queue any more: " + x.suggest(q.VHost, "delete queue", q.Name)})
 		case x.first != x.now && before != nil && consumers > 0 && q.Ready >= x.o.Backlog && q.Ready > before.Ready:
 			x.add(Finding{GrowingBacklog, Risk, q.VHost, "queue " + q.Name,
 				fmt.Sprintf("%d messages are ready, %d more than %v ago, although it has %s", q.Ready, q.Ready-before.Ready, x.o.Interval, count(consumers, "consumer")),
 				"messages are handled later and later; if memory or disk space runs out, the broker blocks all publishers",
-				fmt.Sprintf("see what they wait for: warren ctl explain_queue %s; start more consumers, or raise their concurrency (reliable.Concurrency); to slow publishers instead, give the queue x-max-length and x-overflow reject-publish", quote(q.Name))})
+				fmt.Sprintf("see what they wait for: %s ; start more consumers, or raise their concurrency (reliable.Concurrency); to slow publishers instead, give the queue x-max-length and x-overflow reject-publish", x.suggest(q.VHost, "ctl explain_queue", q.Name))})
 		}
 	})
 }
