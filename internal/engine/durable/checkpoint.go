@@ -2,6 +2,7 @@ package durable
 
 import (
 	"github.com/warrenmq/warren/internal/core/queue"
+	"github.com/warrenmq/warren/internal/store"
 )
 
 // Checkpoint writes the topology and the queues' indexes to a file, so that the next start reads
@@ -20,6 +21,12 @@ func (j *Janitor) Checkpoint(stop func() bool) error {
 		return err
 	}
 	c.Define(defs)
+	logged, err := j.logNotes(queues) // before any page is taken
+	if err != nil {
+		c.Abandon()
+		return err
+	}
+	start += logged // or they would make the next checkpoint due
 	var img queue.Image
 	for _, q := range queues {
 		if k := q.Keeper(); k != nil {
@@ -61,4 +68,27 @@ func (j *Janitor) Checkpoint(stop func() bool) error {
 	}
 	j.checkpointed.Store(start)
 	return nil
+}
+
+// logNotes logs again what the queues know besides their pages, because a start reads none of the
+// log before the checkpoint. It returns about how many bytes that takes.
+func (j *Janitor) logNotes(queues []Queue) (logged int64, err error) {
+	var facts []queue.Fact
+	for _, q := range queues {
+		var at queue.NoteCursor
+		for more := true; more && err == nil; {
+			more = false
+			q.Locked(func(m *queue.Machine) {
+				if facts, more = m.TakeNotes(&at, facts[:0]); len(facts) > 0 {
+					j.disk.Facts(q.ID(), facts)
+					_, bytes := store.FactsBytes(facts)
+					logged += int64(bytes)
+				}
+			})
+			if more {
+				err = j.disk.WaitRoom()
+			}
+		}
+	}
+	return logged, err
 }

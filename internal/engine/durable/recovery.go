@@ -101,8 +101,11 @@ type restorer struct {
 	// stalePolicies are the virtual hosts whose policies have changed since they were last applied,
 	// see applyPolicies.
 	stalePolicies map[string]bool
-	image         queue.Image
-	pages         []queue.ColdPage
+	// seenValues: an exchange remembers values, which it forgets when its policy ends. So a policy
+	// that is deleted and put again is no longer the same as no change.
+	seenValues bool
+	image      queue.Image
+	pages      []queue.ColdPage
 }
 
 // restored is a queue with its machine. The machine needs no lock, because nobody else uses it yet.
@@ -189,6 +192,7 @@ func (r *restorer) Fact(id queue.ID, f queue.Fact) error {
 		q.m.RestoreReturned(f.Seq, f.ReturnCounts)
 	case queue.Died:
 		q.m.RestoreDied(f.Seq, f.Reason)
+		q.m.RestoreNote(f)
 	}
 	return nil
 }
@@ -249,6 +253,9 @@ func (r *restorer) finish(disk *store.Disk) (messages int) {
 func (r *restorer) policyChanged(k catalog.Key) {
 	if k.IsPolicy() {
 		r.stalePolicies[k.VHost] = true
+		if r.seenValues {
+			r.applyPolicies()
+		}
 	}
 }
 
@@ -277,6 +284,7 @@ func (r *restorer) Define(d *store.Definition) error {
 	case store.ValuesSeen:
 		r.applyPolicies() // a policy can make exchanges remove duplicates
 		r.e.Seen(d)
+		r.seenValues = true
 		return nil
 	case store.EntryPut:
 		return r.putEntry(d.Entry)
