@@ -116,7 +116,11 @@ func TestDeclaredUnderAPolicy(t *testing.T) {
 		t.Fatal("it expired by the policy that was replaced")
 	}
 	setPolicy(t, e, catalog.Policies, "p", "", arguments("expires", int64(7000)))
-	clock.advance(time.Second + time.Millisecond)
+	clock.advance(7*time.Second - time.Millisecond)
+	if e.Queue("/", "new") == nil {
+		t.Fatal("the time before the policy has counted")
+	}
+	clock.advance(2 * time.Millisecond)
 	if q := e.Queue("/", "new"); q != nil {
 		t.Fatalf("%s is still there", q.Name())
 	}

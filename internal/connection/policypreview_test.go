@@ -75,7 +75,7 @@ a.x: alternate-exchange <nil> to amq.fanout`},
 		if err := e.ChangeCatalog(change); err != nil {
 			t.Fatal(err)
 		}
-		clock.advance(time.Millisecond) // timers
+		clock.advance(time.Second + time.Millisecond) // a new expires begins now
 		for _, q := range effects.Queues {
 			switch after := e.Queue("/", q.Name); {
 			case q.Expires != (after == nil):

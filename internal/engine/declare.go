@@ -52,6 +52,7 @@ func (c *Session) DeclareQueue(r topology.DeclareQueue) (Declared, *amqp.Error) 
 		vh.mu.Unlock()
 		return Declared{}, ErrNoVHost(vh.name)
 	}
+	r.Reserved = vh.policies.ParkingQueues()
 	def, created, err := vh.top.DeclareQueue(r)
 	if err != nil {
 		vh.mu.Unlock()

@@ -1,18 +1,15 @@
 package engine
 
 import (
+	"fmt"
+
 	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/engine/events"
 	"github.com/warrenmq/warren/internal/engine/queues"
 	"github.com/warrenmq/warren/internal/policy"
-)
-
-// The limits of a parking queue that the broker makes because nobody has declared it. Beyond them it drops
-// its oldest messages, which are counted.
-const (
-	parkingMessages = 100_000
-	parkingBytes    = 1 << 30
+	"github.com/warrenmq/warren/internal/rights"
 )
 
 // ParkingQueue implements queues.VHost.
@@ -30,13 +27,16 @@ func (vh *VHost) ParkingQueue(name string) *queues.Queue {
 }
 
 func (vh *VHost) makeParkingQueue(name string) *topology.Queue {
+	r := topology.DeclareQueue{Name: name, Durable: true, ID: vh.e.lastQueueID.Add(1), Args: amqp.Table{
+		{Key: "x-max-length", Value: int64(queues.ParkingMessages)}, {Key: "x-max-length-bytes", Value: int64(queues.ParkingBytes)}}}
+	r.MaxQueues, r.Limited = vh.e.Catalog().Limit(catalog.VHostLimits, vh.name, rights.MaxQueues)
 	vh.mu.Lock()
 	defer vh.mu.Unlock()
 	if def := vh.top.Queue(name); def != nil || vh.deleted {
 		return def
 	}
-	def, _, err := vh.top.DeclareQueue(topology.DeclareQueue{Name: name, Durable: true, ID: vh.e.lastQueueID.Add(1), Args: amqp.Table{
-		{Key: "x-max-length", Value: int64(parkingMessages)}, {Key: "x-max-length-bytes", Value: int64(parkingBytes)}}})
+	r.Reserved = vh.policies.ParkingQueues()
+	def, _, err := vh.top.DeclareQueue(r)
 	if err != nil {
 		vh.e.rt.Logger.Error("cannot make the parking queue, so dropped messages are lost", "queue", name, "vhost", vh.name, "error", err)
 		return nil
@@ -62,7 +62,21 @@ func (vh *VHost) ParkingOf(exchange string) string {
 	vh.mu.RLock()
 	defer vh.mu.RUnlock()
 	user, _ := vh.policies.To(policy.Exchange, exchange).Definitions()
-	v, _ := user.Get("parking-queue")
-	name, _ := v.(string)
-	return name
+	return policy.ParkingOf(user)
+}
+
+// CheckParkingRoom returns an error if a policy cannot name a parking queue, because the virtual host's limit would not
+// let the broker create it.
+func (e *Engine) CheckParkingRoom(vhost, name string) error {
+	vh := e.vhost(vhost)
+	most, limited := e.Catalog().Limit(catalog.VHostLimits, vhost, rights.MaxQueues)
+	if vh == nil || !limited {
+		return nil
+	}
+	vh.mu.RLock()
+	defer vh.mu.RUnlock()
+	if vh.top.HasRoom(most, vh.policies.ParkingQueues(), []string{name}) {
+		return nil
+	}
+	return fmt.Errorf("there is no room for the parking queue '%s': queue limit in vhost '%s' (%d) is reached", name, vhost, most)
 }

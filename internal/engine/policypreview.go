@@ -36,13 +36,15 @@ func (e *Engine) PreviewPolicies(vhost string, changes ...catalog.Change) (effec
 	}
 	for _, def := range defs {
 		was, will := before.ToQueue(def), after.ToQueue(def)
+		q, matches := def.Runtime.(*queues.Queue), will
+		was, will = q.InEffect(was), q.InEffect(will)
 		settings := policy.QueueSettings(def, was, will)
 		if was.Names() == will.Names() && settings == nil {
 			continue
 		}
 		effect := policy.QueueEffect{Name: def.Name, Type: policy.TypeOf(def.Config.Type), Before: was, After: will, Settings: settings}
 		if settings != nil {
-			def.Runtime.(*queues.Queue).Preview(&effect)
+			q.Preview(&effect, matches)
 		}
 		effects.Queues = append(effects.Queues, effect)
 	}
@@ -54,6 +56,9 @@ func (e *Engine) PreviewPolicies(vhost string, changes ...catalog.Change) (effec
 // ExplainPolicies says for each policy of a virtual host whether it applies to the queue or
 // exchange of that type and name, which need not exist.
 func (e *Engine) ExplainPolicies(vhost string, t policy.Type, name string) []policy.Verdict {
+	if q, _ := e.Queue(vhost, name).(*queues.Queue); t != policy.Exchange && q != nil && q.Parks() {
+		return e.policiesOf(vhost).ExplainParking(t, name)
+	}
 	return e.policiesOf(vhost).Explain(t, name)
 }
 

@@ -24,9 +24,9 @@ type QueueEffect struct {
 	Dropped      int
 	DroppedBytes int64
 	DeadLettered bool
-	// Expires reports whether the queue would be deleted, because it has been unused for
-	// longer than the new limit. Lost is how many messages it contains; they are not
-	// dead-lettered.
+	// Expires reports whether the queue has been unused for longer than a new limit, and so
+	// will be deleted if it stays unused for that long again. Lost is how many messages it
+	// contains; they are not dead-lettered.
 	Expires bool
 	Lost    int
 }
@@ -49,7 +49,7 @@ type Setting struct {
 func QueueSettings(q *topology.Queue, before, after Applied) []Setting {
 	args := func(a Applied) amqp.Table {
 		user, operator := a.Definitions()
-		return topology.EffectiveArgs(q.Config.Type, q.Args, user, operator)
+		return topology.EffectiveArgs(q.Config.Type, q.ArgsInEffect(), user, operator)
 	}
 	var list []Setting
 	was, will := args(before), args(after)
@@ -63,8 +63,8 @@ func QueueSettings(q *topology.Queue, before, after Applied) []Setting {
 func ExchangeSettings(x *topology.Exchange, before, after Applied) (list []Setting) {
 	was, _ := before.Definitions()
 	will, _ := after.Definitions()
-	was, _ = topology.EffectiveExchangeArgs(x.Args, was)
-	will, _ = topology.EffectiveExchangeArgs(x.Args, will)
+	was, _ = topology.EffectiveExchangeArgs(x.ArgsInEffect(), was)
+	will, _ = topology.EffectiveExchangeArgs(x.ArgsInEffect(), will)
 	for _, k := range topology.ExchangeKeys {
 		list = compare(list, k.Argument, was, will)
 	}

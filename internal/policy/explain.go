@@ -20,6 +20,8 @@ const (
 	UnsupportedKey Reason = "unsupported_key"
 	// OtherName: the pattern does not match the name.
 	OtherName Reason = "pattern"
+	// ParkingQueue: it matches a parking queue, but its pattern is not that queue's name.
+	ParkingQueue Reason = "parking_queue"
 )
 
 // Verdict says whether one policy applies, and why.
@@ -85,6 +87,8 @@ func (v Verdict) Text(t Type) string {
 		return "applies"
 	case Outranked:
 		return fmt.Sprintf("matches, but '%s' comes before it", v.By)
+	case ParkingQueue:
+		return "matches, but this is a parking queue, and the pattern is not just its name"
 	case OtherTarget:
 		if v.Policy.Kind == catalog.OperatorPolicies && t == Exchange {
 			return "operator policies apply to queues only"

@@ -51,6 +51,8 @@ type Set struct {
 	user, operator [types][]*Policy
 	patterns       map[string]*matcher
 	byKey          map[catalog.Key]*Policy
+	byName         map[string][]*Policy // by the name that their pattern spells, if it spells one
+	parking        []string             // see ParkingQueues
 }
 
 // Compile makes the Set of a virtual host. It reuses the policies in last, an earlier Set
@@ -79,6 +81,7 @@ func Compile(c *catalog.Catalog, vhost string, last *Set) *Set {
 			lists[t] = append(lists[t], p)
 		}
 	}
+	s.indexForParking()
 	return s
 }
 
@@ -127,7 +130,10 @@ func (p *Policy) barredFrom(t Type) (name string, barred bool) {
 }
 
 // Applied holds the policies that apply to a queue or an exchange; nil means none.
-type Applied struct{ User, Operator *Policy }
+type Applied struct {
+	User, Operator           *Policy
+	namedUser, namedOperator *Policy // see ForParking
+}
 
 // To returns the policies that apply to the queue or exchange of that type and name.
 func (s *Set) To(t Type, name string) Applied {
@@ -139,10 +145,11 @@ func (s *Set) To(t Type, name string) Applied {
 
 // ToQueue is To for a queue.
 func (s *Set) ToQueue(q *topology.Queue) Applied {
-	if q.Delaying {
-		return Applied{} // it belongs to an exchange, and no policy applies to it
+	if q.Delaying || s == nil {
+		return Applied{} // a queue with delayed messages belongs to an exchange, and no policy applies to it
 	}
-	return s.To(TypeOf(q.Config.Type), q.Name)
+	t := TypeOf(q.Config.Type)
+	return s.withNamed(s.To(t, q.Name), t, q.Name)
 }
 
 func first(list []*Policy, name string) *Policy {

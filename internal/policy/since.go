@@ -6,6 +6,7 @@ import "github.com/warrenmq/warren/internal/core/topology"
 // Where possible it matches only policies that are new or have changed, because there may
 // be thousands of policies, each for one queue.
 type Since struct {
+	now            *Set
 	user, operator [types]sinceList
 }
 
@@ -25,7 +26,7 @@ func (s *Set) Since(last *Set) *Since {
 	if last == nil {
 		last = &Set{}
 	}
-	c := &Since{}
+	c := &Since{now: s}
 	for t := range types {
 		c.user[t], c.operator[t] = sinceOf(s.user[t], last.user[t]), sinceOf(s.operator[t], last.operator[t])
 	}
@@ -56,7 +57,8 @@ func (c *Since) ToQueue(q *topology.Queue, was Applied) Applied {
 	if q.Delaying {
 		return was // see Set.ToQueue
 	}
-	return c.To(TypeOf(q.Config.Type), q.Name, was)
+	t := TypeOf(q.Config.Type)
+	return c.now.withNamed(c.To(t, q.Name, was), t, q.Name)
 }
 
 // first finds the first policy that matches. Of the policies that already existed, those

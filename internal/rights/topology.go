@@ -46,10 +46,27 @@ func (r *Rights) deniedQueue(q *topology.DeclareQueue) topology.Denied {
 	if name == "" {
 		name = q.GeneratedName
 	}
-	return topology.Denied{
-		Declare: r.Configure(exchange.Queue, name),
-		Create:  r.forward(exchange.Queue, name, q.Args, "x-dead-letter-exchange"),
+	denied := topology.Denied{Declare: r.Configure(exchange.Queue, name)}
+	for _, to := range topology.Targets(q.Args) {
+		if denied.Create = r.forward(exchange.Queue, name, to); denied.Create != nil {
+			break
+		}
+		if to.Kind == exchange.Queue {
+			if denied.Targets == nil {
+				denied.Targets = make(map[string]*amqp.Error)
+			}
+			denied.Targets[to.Name] = r.Configure(to.Kind, to.Name)
+		}
 	}
+	return denied
+}
+
+// ParkIn checks a policy that names a parking queue. The broker creates that queue if it does not exist.
+func (r *Rights) ParkIn(name string, exists bool) *amqp.Error {
+	if err := r.Write(exchange.Queue, name); err != nil || exists {
+		return err
+	}
+	return r.Configure(exchange.Queue, name)
 }
 
 // DeclareExchange returns which parts of an exchange.declare the user is denied.
@@ -58,10 +75,12 @@ func (r *Rights) DeclareExchange(x topology.DeclareExchange) topology.Denied {
 	if x.Passive {
 		return topology.Denied{Declare: r.look(exchange.Exchange, name)}
 	}
-	return topology.Denied{
-		Declare: r.Configure(exchange.Exchange, name),
-		Create:  r.forward(exchange.Exchange, name, x.Args, "alternate-exchange"),
+	denied := topology.Denied{Declare: r.Configure(exchange.Exchange, name)}
+	v, _ := x.Args.Get("alternate-exchange")
+	if to, ok := v.(string); ok {
+		denied.Create = r.forward(exchange.Exchange, name, topology.Target{Kind: exchange.Exchange, Name: to})
 	}
+	return denied
 }
 
 // look checks a passive declare, for which any of the three permissions is enough.
@@ -72,18 +91,13 @@ func (r *Rights) look(kind exchange.DestKind, name string) *amqp.Error {
 	return r.Configure(kind, name)
 }
 
-// forward checks an argument that names an exchange to which messages are forwarded. The
-// user needs to read from the new queue or exchange, and to write to the named exchange.
-func (r *Rights) forward(kind exchange.DestKind, name string, args amqp.Table, arg string) *amqp.Error {
-	v, _ := args.Get(arg)
-	to, ok := v.(string)
-	if !ok {
-		return nil
-	}
+// forward checks an argument that names where messages are forwarded to. The
+// user needs to read from the new queue or exchange, and to write to the named one.
+func (r *Rights) forward(kind exchange.DestKind, name string, to topology.Target) *amqp.Error {
 	if err := r.Read(kind, name); err != nil {
 		return err
 	}
-	return r.Write(exchange.Exchange, to)
+	return r.Write(to.Kind, to.Name)
 }
 
 // DeleteQueue checks queue.delete.

@@ -13,7 +13,8 @@
 //     the messages that are not done.
 //   - A Seq names one message of this queue for ever; it is never reused.
 //   - Messages are delivered in the order of their Seq within a priority level, and a
-//     returned message goes back to its original position.
+//     returned message goes back to its original position. Across a change of
+//     Settings.Layout, those with one value keep their order.
 //   - Every body reference that entered through Enqueue leaves exactly once: in
 //     Output.Released, in a page in Output.Cold, in a Delivery with Done set, or in a
 //     Dead that the host finishes with FinishMove.

@@ -37,6 +37,8 @@ type Argument struct {
 	Compared [QueueTypes]uint8
 	Values   string // the accepted values, for the documentation
 	Effect   string // its effect in this broker, for the documentation
+	// Names says what the value names. Whoever declares the queue needs permissions for that; see Targets.
+	Names Object
 
 	// WithPolicy says which value applies to a queue that has both the argument (First) and
 	// a policy with the key Policy (Second).
@@ -95,8 +97,8 @@ var arguments = [...]Argument{
 	},
 	{
 		Name: "x-dead-letter-exchange", Policy: "dead-letter-exchange", Compared: both(3, 1), check: checkString, Values: "a name",
-		WithPolicy: everywhere(First),
-		Effect:     "the exchange that gets rejected and expired messages, and those over a limit; it need not exist yet",
+		WithPolicy: everywhere(First), Names: AnExchange,
+		Effect: "the exchange that gets rejected and expired messages, and those over a limit; it need not exist yet",
 	},
 	{
 		Name: "x-dead-letter-routing-key", Policy: "dead-letter-routing-key", Compared: both(4, 2), check: checkDLRoutingKey, Values: "a key",
@@ -111,7 +113,7 @@ var arguments = [...]Argument{
 	},
 	{
 		Name: parkingArg, Policy: "parking-queue", Compared: both(18, 24), check: checkParking, Values: "the name of a queue",
-		WithPolicy: everywhere(First), WithOperator: First,
+		WithPolicy: everywhere(First), WithOperator: First, Names: AQueue,
 		Effect: "the queue that gets messages which would otherwise be dropped without notice",
 	},
 	{

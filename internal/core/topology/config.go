@@ -117,6 +117,7 @@ func parseConfig(args amqp.Table) QueueConfig {
 		c.HoldKeysBy = c.Key
 	}
 	c.ParkingQueue, c.KeepsDropped = stringArg(args, parkingArg)
+	c.ParkingQueue = CleanName(c.ParkingQueue)
 	dedup, _ := args.Get(exchange.DedupArg)
 	c.Deduplicates = dedup == true || dedup == "true"
 	strategy, _ := stringArg(args, "x-dead-letter-strategy")

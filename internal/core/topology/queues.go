@@ -30,6 +30,8 @@ type DeclareQueue struct {
 	// Limited: a new queue is refused if there are already MaxQueues.
 	Limited   bool
 	MaxQueues int64
+	// Reserved are the parking queues that policies name; see HasRoom.
+	Reserved []string
 
 	Denied
 }
@@ -39,6 +41,8 @@ type DeclareQueue struct {
 type Denied struct {
 	Declare *amqp.Error // the user may not declare a resource with this name, nor look at it
 	Create  *amqp.Error // the user may not create it with these arguments
+	// Targets has the queues that the arguments name and that the user may not create. That matters if they are missing.
+	Targets map[string]*amqp.Error
 }
 
 // DeclareQueue declares a queue, or finds an equivalent one that already exists. created
@@ -83,6 +87,9 @@ func (v *VHost) DeclareQueue(r DeclareQueue) (q *Queue, created bool, err *amqp.
 	if r.Limited && int64(len(v.queues)) >= r.MaxQueues {
 		return nil, false, precondition(fmt.Sprintf("cannot declare queue '%s': queue limit in vhost '%s' (%d) is reached",
 			name, v.name, r.MaxQueues))
+	}
+	if err = v.checkTargets(name, &r); err != nil {
+		return nil, false, err
 	}
 	q = &Queue{
 		ID: r.ID, Name: name,

@@ -21,6 +21,10 @@ func openConsumed(q *Queue, now queue.Time, more func(*queue.Config)) Contents {
 	}
 	more(&c)
 	q.m = queue.New(c, now)
+	q.m.KeyOf = q.keyOf
+	if q.rt.restoring {
+		q.m.ParksRestored = q.restoreParks
+	}
 	return consumed{q}
 }
 
@@ -90,9 +94,6 @@ func (q consumed) Settle(w *Worker, list []Out, what Decision) {
 // Purge implements Contents.
 func (q consumed) Purge(w *Worker, at *queue.Cursor) (messages int, more bool) {
 	messages, more = q.m.Purge(at, &w.out)
-	if q.m.MovingCount() == 0 {
-		q.arrived = nil
-	}
 	w.applyOutput(q.Queue)
 	return messages, more
 }

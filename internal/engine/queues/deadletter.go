@@ -17,6 +17,7 @@ type deadLetter struct {
 	queue.Dead
 	q       *Queue
 	config  *topology.QueueConfig // the configuration of q when the message died, which says where the message goes
+	arrived []queue.Target        // the targets that have got it in earlier attempts
 	refused bool                  // never entered q: a full queue with x-overflow reject-publish-dlx
 	settled bool                  // the log group of its publish also settles it in q
 	sent    bool                  // its exchange has routed it somewhere
@@ -32,7 +33,9 @@ type deadLetter struct {
 // addDeadLetter adds a dead letter to those of the same queue that are still to be moved. One worker moves
 // all of them, so that they arrive in their order. Called with q.mu held.
 func (w *Worker) addDeadLetter(q *Queue, d deadLetter) {
-	d.config = q.config
+	if d.config = q.config; !d.refused {
+		d.arrived = q.m.Arrived(d.Seq)
+	}
 	q.deadLetters = append(q.deadLetters, d)
 	if !q.movingDead {
 		q.movingDead = true
@@ -91,7 +94,8 @@ func (w *Worker) moveDead(d *deadLetter) {
 	if !mustArrive && reply == nil && !d.unreadable {
 		parking = d.parkingOf()
 	}
-	if parking != "" && len(targets) == 0 {
+	parked := parking != "" && len(targets) == 0
+	if parked {
 		targets, it = w.park(d, parking, d.parkingReason())
 	}
 	if d.unreadable && !d.refused {
@@ -102,20 +106,26 @@ func (w *Worker) moveDead(d *deadLetter) {
 		q.mu.Unlock()
 		return
 	}
-	w.lockWith(q, targets)
-	taken := reply != nil || anyTakes(targets, d.Entry.BodyBytes)
-	if parking != "" && len(targets) > 0 && !taken {
+	if parked {
+		w.lockParking(q, targets)
+	} else {
+		w.lockWith(q, targets)
+	}
+	taken := reply != nil || len(d.arrived) > 0 || anyTakes(targets, it)
+	if parking != "" && !parked && !taken {
 		unlockAll(w.locked)
 		targets, it = w.park(d, parking, parkedRefused)
-		w.lockWith(q, targets)
-		taken = anyTakes(targets, d.Entry.BodyBytes)
+		w.lockParking(q, targets)
+		taken = anyTakes(targets, it)
 	}
 	missing := false
 	// A reply address takes every message, so it is enough as the only target.
 	if mustArrive && !q.deleted && (len(targets) > 0 || reply == nil) {
-		targets, missing = q.split(d, targets)
+		targets, missing = split(d, targets, it)
+	} else if !parked {
+		targets = slices.DeleteFunc(targets, d.hasReached) // a policy may have changed the strategy since the last attempt
 	}
-	if taken && !missing && !slices.Contains(targets, q) { // in q itself, it would wait for its own key
+	if taken && !missing && it != nil && !slices.Contains(targets, q) { // in q itself, it would wait for its own key
 		d.holdKey(it)
 	}
 	if len(targets) > 0 {
@@ -176,7 +186,6 @@ func (w *Worker) settleDead(d *deadLetter, targets []*Queue, missing bool) {
 	case missing:
 		w.postpone(d, targets)
 	default:
-		delete(q.arrived, d.Seq)
 		d.end(w)
 		w.applyOutput(q)
 	}
@@ -185,18 +194,23 @@ func (w *Worker) settleDead(d *deadLetter, targets []*Queue, missing bool) {
 // split is for a dead letter that has to reach all its targets. It returns those that can take it
 // now, without those that already have it. missing reports whether other targets still lack it
 // after that, or there are no targets at all. Called with all of the queues locked.
-func (q *Queue) split(d *deadLetter, targets []*Queue) (now []*Queue, missing bool) {
+func split(d *deadLetter, targets []*Queue, it *Publish) (now []*Queue, missing bool) {
 	missing = len(targets) == 0
 	for _, t := range targets {
 		switch {
-		case slices.Contains(q.arrived[d.Seq], t.id):
-		case t.deleted || t.contents.Refuses(d.Entry.BodyBytes):
+		case d.hasReached(t):
+		case t.deleted || t.refuses(it):
 			missing = true
 		default:
 			now = append(now, t)
 		}
 	}
 	return now, missing
+}
+
+// hasReached reports whether a queue has got the dead letter in an earlier attempt.
+func (d *deadLetter) hasReached(q *Queue) bool {
+	return slices.ContainsFunc(d.arrived, func(t queue.Target) bool { return t.ID == q.id })
 }
 
 // postpone leaves a dead letter in its queue for another attempt. arrived are the targets that have got
@@ -207,13 +221,8 @@ func (w *Worker) postpone(d *deadLetter, arrived []*Queue) {
 		w.rt.Logger.Warn("dead letters stay in their queue, because there is no target queue, or it is full",
 			"queue", q.def.Name, "vhost", q.vh.Name(), "exchange", d.config.DLX, "reason", d.Reason.String())
 	}
-	if len(arrived) > 0 {
-		if q.arrived == nil {
-			q.arrived = make(map[queue.Seq][]queue.ID)
-		}
-		for _, t := range arrived {
-			q.arrived[d.Seq] = append(q.arrived[d.Seq], t.id)
-		}
+	for _, t := range arrived { // behind their publish in the log, so a crash can cause a copy but no loss
+		q.m.NoteArrival(&d.Dead, queue.Target{ID: t.id, Durable: t.def.Durable}, &w.out)
 	}
 	q.m.Postpone(w.now, d.Seq)
 	w.applyOutput(q)

@@ -39,14 +39,15 @@ func (w *Worker) routeDelayed(d *deadLetter, rec message.Record) ([]*Queue, func
 	}
 	props, _ := amqp.ScanProps(rec.Props()) // cannot fail: just written
 	headers, _ := props.Headers()
-	keys, _, _ := message.ExtraKeys([]string{string(rec.Key())}, headers)
-	targets, reply := q.vh.RouteDead(w, q.def.Delays, keys, props)
-	if len(targets) == 0 && reply == nil && len(w.Route.Remember) == 0 {
-		return nil, nil, nil
-	}
 	it := &Publish{
 		Rec: rec, BodyBytes: d.Entry.BodyBytes, TTLMillis: -1, Blob: d.blob,
 		Flags: d.Entry.Flags & (store.FlagDead | store.FlagOneKey | store.FlagBCC | queue.Pinned),
+	}
+	it.EndDelay(headers)
+	_, _, keys := it.Routed()
+	targets, reply := q.vh.RouteDead(w, q.def.Delays, keys, props)
+	if len(targets) == 0 && reply == nil && len(w.Route.Remember) == 0 {
+		return nil, nil, nil
 	}
 	it.Priority, it.HasPriority = props.Priority()
 	if props.DeliveryMode() == 2 {
@@ -69,7 +70,7 @@ func (rt *Runtime) DelayOf(headers []byte) (millis int64, err *amqp.Error) {
 func (it *Publish) delayFor(targets []*Queue, props *amqp.PropsView) {
 	if len(targets) == 1 && targets[0].def.Delaying {
 		headers, _ := props.Headers()
-		it.TTLMillis, _ = targets[0].rt.DelayOf(headers)
-		it.Delayed = true
+		millis, _ := targets[0].rt.DelayOf(headers)
+		it.Delay(millis)
 	}
 }

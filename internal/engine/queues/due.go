@@ -41,7 +41,7 @@ func (w *Worker) moveDue(list []deadLetter) (n int, moved bool) {
 	}
 	b.lockAll()
 	defer unlockAll(b.locked)
-	if b.anyDeleted() || q.deleted || len(q.arrived) > 0 || slices.ContainsFunc(b.locked, (*Queue).mayRefuse) {
+	if b.anyDeleted() || q.deleted || slices.ContainsFunc(b.locked, (*Queue).mayRefuse) {
 		return n, false
 	}
 	for i := range list[:n] {
@@ -72,7 +72,7 @@ func (w *Worker) copyDue(list []deadLetter) (records []message.Record) {
 	for i := range list[:min(len(list), maxDueTogether)] {
 		d := &list[i]
 		ref := store.Ref(d.Entry.Ref)
-		if q.deleted || d.Reason != queue.Expired || ref.Large() {
+		if q.deleted || d.Reason != queue.Expired || ref.Large() || len(d.arrived) > 0 {
 			break
 		}
 		rec, ok := w.rt.Record(ref)

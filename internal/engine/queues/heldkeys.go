@@ -30,7 +30,6 @@ func (d *deadLetter) holdKey(it *Publish) {
 		q.rt.Logger.Warn("a queue holds as many keys as it can: further dead letters do not hold theirs", "queue", q.Name(), "vhost", q.VHostName(), "held", queue.MaxHeldKeys)
 	}
 	d.holds, d.key, d.keyName = true, key, keyName(headers, q.config.HoldKeysBy)
-	q.m.KeyOf = q.keyOf
 }
 
 // end ends a dead letter in its source, once its targets have it. Called with the source's lock held.
@@ -55,7 +54,7 @@ func (q *Queue) keyOf(ref uint64) (key uint64, has bool) {
 	if !ok {
 		return 0, false
 	}
-	return hashOf(headersOf(rec), q.config.HoldKeysBy)
+	return hashOf(headersOf(rec), q.config.Key)
 }
 
 func keyName(headers []byte, header string) string {
@@ -81,7 +80,6 @@ func (q *Queue) learnHeldKeys() {
 			}
 		}
 		q.m.LearnHeld(h.Seq, key, name)
-		q.m.KeyOf = q.keyOf
 	}
 }
 
@@ -94,7 +92,20 @@ func (q *Queue) backFor(key uint64, headers []byte) *uint64 {
 	return &key
 }
 
-// diedHere reports whether a message was a dead letter of this queue. Tools that redrive dead letters move the headers
+// refuses is Contents.Refuses for a whole message, which may be coming back to its held key. Called with q.mu held.
+func (q *Queue) refuses(it *Publish) bool {
+	if !q.contents.Refuses(it.BodyBytes) {
+		return false
+	}
+	if q.m == nil || q.m.HeldCount() == 0 {
+		return true
+	}
+	headers := headersOf(it.Rec)
+	key, has := hashOf(headers, q.config.HoldKeysBy)
+	return !has || q.backFor(key, headers) == nil
+}
+
+// diedHere reports whether a message was a dead letter of this queue that may hold its key. Tools that redrive dead letters move the headers
 // about the death to others, or leave them out and say that they have redriven the message.
 func (q *Queue) diedHere(headers []byte) bool {
 	for _, header := range []string{"warren-job", "wrn-generation"} {
@@ -106,7 +117,8 @@ func (q *Queue) diedHere(headers []byte) bool {
 	deaths, _ := v.(amqp.Array)
 	for _, x := range deaths {
 		death, _ := x.(amqp.Table)
-		if name, _ := death.Get("queue"); name == q.def.Name {
+		name, _ := death.Get("queue")
+		if why, _ := death.Get("reason"); name == q.def.Name && why != queue.MaxLen.String() && why != queue.Expired.String() {
 			return true
 		}
 	}

@@ -28,6 +28,8 @@ func (d *deadLetter) parkingOf() string {
 	switch {
 	case d.refused:
 		return "" // it is not lost in silence: its publisher got a nack
+	case len(d.arrived) > 0 && d.Reason != queue.QueueExpired:
+		return "" // a queue has it
 	case d.q.def.Delaying:
 		return d.q.vh.ParkingOf(d.q.def.Delays)
 	}
@@ -81,10 +83,18 @@ func (w *Worker) park(d *deadLetter, name, why string) ([]*Queue, *Publish) {
 	return []*Queue{to}, it
 }
 
-// anyTakes reports whether one of the queues takes a body of this size. Called with the queues locked.
-func anyTakes(queues []*Queue, bodyBytes uint32) bool {
+// lockParking is lockWith for what park has returned.
+func (w *Worker) lockParking(source *Queue, parking []*Queue) {
+	w.lockWith(source, parking)
+	for _, q := range parking {
+		q.beginParking(w)
+	}
+}
+
+// anyTakes reports whether one of the queues takes a message. Called with the queues locked.
+func anyTakes(queues []*Queue, it *Publish) bool {
 	for _, q := range queues {
-		if !q.deleted && !q.contents.Refuses(bodyBytes) {
+		if !q.deleted && !q.refuses(it) {
 			return true
 		}
 	}

@@ -15,11 +15,30 @@ func (q *Queue) Reconfigure(w *Worker, since *policy.Since) {
 	if p == q.policies {
 		return
 	}
+	if q.usePolicies(w, p) {
+		q.readBacklog(w)
+	}
+}
+
+// usePolicies is the part of Reconfigure that needs the lock. It reports whether new messages go to other subqueues now.
+func (q *Queue) usePolicies(w *Worker, p policy.Applied) (newLayout bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if before := q.config; !q.deleted && *q.apply(p) != *before {
+	if q.deleted {
+		return false
+	}
+	if q.Parks() && q.isEmpty() {
+		q.noteParks(w, false)
+	}
+	before := q.config
+	c := q.apply(p)
+	if c.ExpiresMs != before.ExpiresMs {
+		q.contents.Touch(w.now) // nobody could have known that the time before counts
+	}
+	if *c != *before {
 		q.contents.Reconfigured(w)
 	}
+	return c.Layout != before.Layout
 }
 
 // RestorePolicies is Reconfigure during recovery. It changes nothing about messages.
@@ -48,7 +67,13 @@ func (q *Queue) DropSurplus(w *Worker) {
 // does not tell the machine. Called with q.mu held, or before other goroutines can see q.
 func (q *Queue) apply(p policy.Applied) *topology.QueueConfig {
 	q.policies = p
-	c := q.effective(p)
+	q.warnWithheld(p)
+	return q.configure()
+}
+
+// configure is apply for the policies that the queue has.
+func (q *Queue) configure() *topology.QueueConfig {
+	c := q.effective(q.policies)
 	q.config = &c
 	q.deduplicates.Store(c.Deduplicates)
 	q.logsDeliveries = q.def.Durable && q.config.DeliveryLimit >= 0
@@ -58,12 +83,18 @@ func (q *Queue) apply(p policy.Applied) *topology.QueueConfig {
 
 // effective returns the configuration that applies with these policies.
 func (q *Queue) effective(p policy.Applied) topology.QueueConfig {
-	c := q.def.EffectiveConfig(p.Definitions())
+	c := q.def.EffectiveConfig(q.InEffect(p).Definitions())
+	if q.Parks() {
+		q.keepParked(&c, p)
+	}
 	if q.def.Durable && q.rt.Log.Keeps() && q.rt.logFormat < store.FormatWithSubqueues {
 		c.UseSubqueuesOf(&q.def.Config) // the version before must be able to read the log
 		c.HoldKeysBy = ""
 	}
 	c.Ranked = c.Type == topology.Quorum && q.def.Config.SubqueueHeader() == "" && (!q.def.Durable || !q.rt.Log.Keeps() || q.rt.logFormat >= store.FormatWithSubqueues)
+	if q.def.Config.SubqueueHeader() == "" && c.SubqueueHeader() != "" {
+		c.Layout = c.FairBy + "\x00" + c.Key
+	}
 	if c.ParkingQueue == q.def.Name { // a parking queue drops what it has no room for
 		c.ParkingQueue, c.KeepsDropped = "", false
 	}
@@ -82,18 +113,23 @@ func (rt *Runtime) CheckFormat(r *topology.DeclareQueue) *amqp.Error {
 		"durable queues cannot have x-key-on-dead 'hold' in a data directory of this format: stop the broker and run 'warren upgrade-format'")
 }
 
-// Preview computes which messages the queue would lose.
-func (q *Queue) Preview(effect *policy.QueueEffect) {
-	c := q.effective(effect.After)
+// Preview computes which messages the queue would lose if these policies matched it.
+func (q *Queue) Preview(effect *policy.QueueEffect, p policy.Applied) {
+	c := q.effective(p)
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if s, ok := q.contents.(interface {
+		Surplus(*topology.QueueConfig) (int, int64)
+	}); ok && !q.deleted { // a stream
+		effect.Dropped, effect.DroppedBytes = s.Surplus(&c)
+		return
+	}
 	if q.deleted || c == *q.config || q.m == nil {
 		return
 	}
-	if effect.Expires = q.m.IdleWith(c.Settings, q.rt.Now()); effect.Expires {
-		effect.Lost = q.m.ReadyCount() + q.m.UnackedCount()
-		return
-	}
 	effect.Dropped, effect.DroppedBytes = q.m.Surplus(c.Settings)
+	if effect.Expires = q.m.IdleWith(c.Settings, q.rt.Now()); effect.Expires {
+		effect.Lost = q.m.ReadyCount() + q.m.UnackedCount() - effect.Dropped
+	}
 	effect.DeadLettered = effect.Dropped > 0 && (c.HasDLX || c.KeepsDropped)
 }

@@ -29,25 +29,23 @@ type Queue struct {
 	m *queue.Machine
 	// config is the effective configuration: the queue's arguments merged with policies. It is
 	// replaced, never modified.
-	config   *topology.QueueConfig
-	policies policy.Applied
-	// arrived lists the targets that already have a dead letter which other targets could not take
-	// yet.
-	arrived        map[queue.Seq][]queue.ID
-	timeToSettle   atomic.Int64  // see Source.TimeToSettle
-	deduplicates   atomic.Bool   // as config says; see Deduplicates
-	logsDeliveries bool          // deliveries are logged before they are sent; see Worker.Sent
-	logged         bool          // its persistent messages are in the log
-	traits         Traits        // the traits of kind
-	deleted        bool          // publishers route again, all others give up
-	fetching       bool          // a goroutine is loading the head into memory
-	deadLetters    []deadLetter  // dead letters that wait to be moved, in order
-	movingDead     bool          // a worker is moving them, and no other may
-	armed          queue.Time    // when the timers will call Tick; Never if they will not
-	timer          timerEntry    // belongs to the timers
-	duplicates     uint64        // messages that were removed as duplicates since the start
-	values         int           // the machine's ValueCount, as it is counted in the memory budget
-	meter          *status.Meter // nil until somebody asks for the status
+	config         *topology.QueueConfig
+	policies       policy.Applied // those that match; see InEffect
+	parks          atomic.Bool    // see parked.go; written with mu held
+	timeToSettle   atomic.Int64   // see Source.TimeToSettle
+	deduplicates   atomic.Bool    // as config says; see Deduplicates
+	logsDeliveries bool           // deliveries are logged before they are sent; see Worker.Sent
+	logged         bool           // its persistent messages are in the log
+	traits         Traits         // the traits of kind
+	deleted        bool           // publishers route again, all others give up
+	fetching       bool           // a goroutine is loading the head into memory
+	deadLetters    []deadLetter   // dead letters that wait to be moved, in order
+	movingDead     bool           // a worker is moving them, and no other may
+	armed          queue.Time     // when the timers will call Tick; Never if they will not
+	timer          timerEntry     // belongs to the timers
+	duplicates     uint64         // messages that were removed as duplicates since the start
+	values         int            // the machine's ValueCount, as it is counted in the memory budget
+	meter          *status.Meter  // nil until somebody asks for the status
 }
 
 // ID returns the queue's id. Like Name, VHostName and Durable, it never changes.
@@ -162,6 +160,7 @@ func (q *Queue) Restored() {
 	defer q.mu.Unlock()
 	if c := q.apply(q.policies); q.m != nil {
 		q.m.RestoreSettings(c.Settings) // they can depend on the format of the log
+		q.resumeLayout()
 	}
 	if q.Deduplicates() {
 		q.learnValues()

@@ -116,7 +116,21 @@ func (rt *Runtime) Restore() {
 // Restored ends Restore. If recovery has failed, no timer ever fires.
 func (rt *Runtime) Restored(ok bool) {
 	rt.restoring = false
+	if ok {
+		rt.finishQueues()
+	}
 	rt.timers.release(ok)
+}
+
+// finishQueues does what needs all queues to be in operation, before any timer fires.
+func (rt *Runtime) finishQueues() {
+	all, w := rt.Owner.AllQueues(), rt.NewWorker()
+	w.Begin()
+	w.findParkingQueues(all)
+	for _, q := range all {
+		q.readBacklog(&w)
+	}
+	w.Finish()
 }
 
 // UseLog makes the queues use a log, once it is open. Queue.Restored follows for each queue.

@@ -29,9 +29,10 @@ func (q *Queue) Status() status.Queue {
 // numbers returns the status without rates. Called with q.mu held.
 func (q *Queue) numbers() status.Queue {
 	s := status.Queue{Def: q.def, VHost: q.vh.Name(), Consumers: len(q.contents.Consumers())}
-	names := q.policies.Names()
+	policies := q.InEffect(q.policies)
+	names := policies.Names()
 	s.Policy, s.OperatorPolicy = names.User, names.Operator
-	s.PolicyDefinition, s.OperatorDefinition = q.policies.Definitions()
+	s.PolicyDefinition, s.OperatorDefinition = policies.Definitions()
 	s.DeliveryLimit = q.config.DeliveryLimit
 	q.contents.Describe(&s)
 	for _, qc := range q.contents.Consumers() {
