@@ -1,0 +1,11 @@
+package queues
+
+import "github.com/warrenmq/warren/internal/core/status"
+
+// Discarded counts messages that the queue has thrown away. The virtual host has the counters, because they have to
+// outlast the queue.
+func (q *Queue) Discarded(why status.Discard, messages int) {
+	if vh, ok := q.vh.(interface{ CountDiscarded(status.Discard, int) }); ok {
+		vh.CountDiscarded(why, messages)
+	}
+}
