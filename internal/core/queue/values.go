@@ -12,8 +12,9 @@ const ValueBytes = 128
 // values are those of the messages in a queue. The nil values is that of a queue that does not
 // deduplicate.
 type values struct {
-	seqs   map[Value]Seq
-	values map[Seq]Value
+	seqs      map[Value]Seq
+	values    map[Seq]Value
+	deadlines map[Seq]Time // of those that expire
 }
 
 // useValues begins or ends to remember values, as the settings say.
@@ -21,7 +22,7 @@ func (m *Machine) useValues() {
 	if !m.cfg.Deduplicates {
 		m.values = nil
 	} else if m.values == nil {
-		m.values = &values{seqs: make(map[Value]Seq), values: make(map[Seq]Value)}
+		m.values = &values{seqs: make(map[Value]Seq), values: make(map[Seq]Value), deadlines: make(map[Seq]Time)}
 	}
 }
 
@@ -59,6 +60,7 @@ func (x *values) remove(s Seq) {
 		return
 	}
 	delete(x.values, s)
+	delete(x.deadlines, s)
 	if x.seqs[v] == s {
 		delete(x.seqs, v)
 	}

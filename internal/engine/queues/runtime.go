@@ -45,6 +45,8 @@ type Runtime struct {
 	deadLetters [queue.DeliveryLimit + 1]deadCounts
 	// parked counts the messages that went to parking queues, by reason.
 	parked [queue.QueueExpired + 1]atomic.Uint64
+	// Deduplicated counts the duplicates that exchanges and queues have dropped.
+	Deduplicated atomic.Uint64
 }
 
 // Config configures a Runtime. All fields are required.
