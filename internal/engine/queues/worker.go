@@ -237,6 +237,9 @@ func (w *Worker) Record(q *Queue, d *queue.Delivery, from Records) message.Recor
 	if r := store.Ref(e.Ref); r.Large() && w.rt.Log.Blob(r) == nil {
 		return nil // cannot be delivered: without its blob it is never Resident
 	}
+	if q.def.Delaying && d.Consumer != nil {
+		return w.handOver(q, d, rec)
+	}
 	if e.Flags&store.FlagBCC != 0 {
 		if r, err := rec.WithoutBCC(w.bcc[:0]); err == nil { // cannot fail: checked when it was published
 			w.bcc, rec = r, r
