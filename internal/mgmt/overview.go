@@ -31,9 +31,11 @@ func (q *request) overview() error {
 		{"crypto_lib_version", "Go crypto"}, {"disable_stats", false}, {"default_queue_type", cmp.Or(api.DefaultQueueType, "classic")},
 		{"is_op_policy_updating_enabled", false}, {"enable_queue_totals", false}, {"require_definition_json_extension", false},
 	}
+	node := api.Sums.NodeStatus()
+	o = o.With("has_data_directory", node.Dir != "")
 	s := q.sum()
 	publishing := publishKinds()
-	o = append(o, member{"message_stats", messageStats(&s.Counts, &s.Rates, publishing)}, member{"churn_rates", churn(api.Sums.NodeStatus().Churn)})
+	o = append(o, member{"message_stats", messageStats(&s.Counts, &s.Rates, publishing)}, member{"churn_rates", churn(node.Churn)})
 	totals := object{}
 	if s.Queues > 0 {
 		totals = queueTotals(totals, s.Ready, s.Unacked, s.ReadyRate, s.UnackedRate)
