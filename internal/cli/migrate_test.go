@@ -92,7 +92,7 @@ func TestMigrateKilled(t *testing.T) {
 	fill(t, m, queue, 0, half)
 	clitest.Eventually(t, func() bool { return count(t, m.URL, m.VHost, queue) == half }, func() string { return "the source does not have all messages" })
 	url, api := target(t)
-	args := []string{"migrate", "--from", m.URL, "--from-api", m.API, "--to", url, "--to-api", api, "--vhost", m.VHost, "--queue", queue}
+	args := []string{"migrate", "--from", m.URL, "--from-api", m.API, "--to", url, "--to-api", api, "--vhost", m.VHost, "--queue", queue, "--allow-memory-target"}
 
 	dry := clitest.Run(t, "", append(args, "--dry-run")...)
 	if dry.Code != command.ExitOK || !strings.Contains(dry.Stdout, fmt.Sprintf("%d  %s in %s\n", half, queue, m.VHost)) || count(t, url, m.VHost, queue) != 0 {
@@ -114,13 +114,13 @@ func TestMigrateKilled(t *testing.T) {
 	clitest.Eventually(t, func() bool { return count(t, m.URL, m.VHost, queue)+there >= messages }, func() string { return "the source does not give back what was under way" })
 
 	again := clitest.Run(t, "", args...)
-	if again.Code != command.ExitOK || !strings.HasSuffix(again.Stdout, "moved, nothing is left\n") {
+	if again.Code != command.ExitOK || !strings.HasSuffix(again.Stdout, "moved, nothing is left in virtual host "+m.VHost+"\n") {
 		t.Fatalf("the second time: %+v", again)
 	}
 	if left := count(t, m.URL, m.VHost, queue); left != 0 {
 		t.Errorf("%d messages are left at the source", left)
 	}
-	back := clitest.Run(t, "", "migrate", "--from", url, "--from-api", api, "--to", m.URL, "--to-api", m.API, "--vhost", m.VHost, "--queue", queue)
+	back := clitest.Run(t, "", "migrate", "--from", url, "--from-api", api, "--to", m.URL, "--to-api", m.API, "--vhost", m.VHost, "--queue", queue, "--allow-memory-target")
 	if back.Code != command.ExitOK || count(t, url, m.VHost, queue) != 0 {
 		t.Fatalf("the way back: %+v", back)
 	}
@@ -169,8 +169,9 @@ func TestMigrateUsage(t *testing.T) {
 		says string
 	}{
 		{"--from " + m.URL, command.ExitUsage, "--from and --to are both needed"},
+		{"--from " + m.URL + " --to " + url + " --patience -1s", command.ExitUsage, "--patience cannot be negative"},
 		{"--from rabbit --to " + url, command.ExitUsage, "--from is not an AMQP URL"},
-		{"--from " + m.URL + " --from-api " + m.API + " --to " + url + " --to-api " + api + " --queue none", command.ExitFailed, `has no queue "none"`},
+		{"--from " + m.URL + " --from-api " + m.API + " --to " + url + " --to-api " + api + " --allow-memory-target --queue none", command.ExitFailed, `has no queue "none"`},
 		{"--from " + m.URL + " --from-api http://127.0.0.1:1 --to " + url, command.ExitFailed, "give it with --from-api"},
 	} {
 		if got := clitest.Run(t, "", append([]string{"migrate"}, strings.Fields(c.args)...)...); got.Code != c.code || !strings.Contains(got.Stderr, c.says) {

@@ -1,14 +1,18 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/spf13/cobra"
@@ -16,6 +20,7 @@ import (
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/connect"
 	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/mover"
 	"github.com/warrenmq/warren/internal/shovel/transfer"
 )
 
@@ -26,8 +31,19 @@ type side struct {
 	uri    amqp.URI
 	config amqp.Config
 	client *mgmtclient.Client
+	who    mgmtclient.Whoami // the user of the API
 	warren bool
+	// extended: it has the capability warren.move.
+	extended bool
+	// changed is the last time at which its definitions may have changed.
+	changed time.Time
+
+	mu     sync.Mutex
+	asking map[string]*amqp.Connection // see shared
 }
+
+// closeWithin is how long a broker may take to end a connection. One that blocks publishers does not answer.
+const closeWithin = 5 * time.Second
 
 // connect reads the URLs, and asks the management API which broker it is.
 func (s *side) connect(cmd *cobra.Command) error {
@@ -49,40 +65,56 @@ func (s *side) connect(cmd *cobra.Command) error {
 		return command.Usagef(cmd, "%s-api is %s", s.flag, err)
 	}
 	about, err := s.client.Overview(cmd.Context())
+	if err != nil {
+		return err
+	}
 	s.warren = about.Warren != ""
+	s.who, err = s.client.Whoami(cmd.Context())
 	return err
 }
 
-func (s *side) close() { s.client.Close() }
+func (s *side) administers() bool { return slices.Contains(s.who.Tags, "administrator") }
+
+func (s *side) close() {
+	for _, conn := range s.asking {
+		hangUp(conn)
+	}
+	s.client.Close()
+}
+
+func hangUp(conn *amqp.Connection) {
+	_ = conn.CloseDeadline(time.Now().Add(closeWithin)) // it may be lost already
+}
 
 // dial connects to a virtual host.
-func (s *side) dial(ctx context.Context, vhost string) (*amqp.Connection, error) {
+func (s *side) dial(vhost string) (*amqp.Connection, error) {
 	config := s.config
 	config.Vhost = vhost
-	conn, err := amqp.DialConfig(s.url, config)
+	conn, err := mover.Dial(s.url, config)
 	if err != nil {
 		there := s.uri
 		there.Vhost = vhost
 		return nil, fmt.Errorf("cannot connect to %s: %w", connect.DisplayAddress(there), err)
 	}
-	return conn, ctx.Err()
+	return conn, nil
 }
 
-// ready returns how many ready messages a queue has.
-func (s *side) ready(ctx context.Context, vhost, queue string) (int, error) {
-	conn, err := s.dial(ctx, vhost)
-	if conn != nil {
-		defer conn.Close()
+// shared returns a connection to a virtual host for questions. It lasts until close. Any goroutine may call it.
+func (s *side) shared(vhost string) (*amqp.Connection, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if conn := s.asking[vhost]; conn != nil && !conn.IsClosed() {
+		return conn, nil
 	}
+	conn, err := s.dial(vhost)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	ch, err := conn.Channel()
-	if err != nil {
-		return 0, err
+	if s.asking == nil {
+		s.asking = map[string]*amqp.Connection{}
 	}
-	q, err := ch.QueueDeclarePassive(queue, true, false, false, false, nil)
-	return q.Messages, err
+	s.asking[vhost] = conn
+	return conn, nil
 }
 
 // copyDefinitions imports all definitions of the source into the target. It does not
@@ -102,6 +134,14 @@ func copyDefinitions(cmd *cobra.Command, o *options) error {
 	}
 	if err := dropUser(file, o.to.uri.Username); err != nil {
 		return err
+	}
+	var parameters []struct{ Component, VHost, Name string }
+	_ = json.Unmarshal(file["parameters"], &parameters) // the target says what is wrong with them
+	for _, p := range parameters {
+		if p.Component == "shovel" {
+			shovel := place{vhost: cmp.Or(p.VHost, o.vhost), name: p.Name}
+			fmt.Fprintf(cmd.OutOrStdout(), "note: the definitions have the shovel %s, which may begin to take messages on the target at once\n", printable(shovel.String()))
+		}
 	}
 	counts := []string{}
 	for _, kind := range []string{"vhosts", "users", "permissions", "policies", "queues", "exchanges", "bindings"} {
