@@ -9,3 +9,10 @@ func (q *Queue) Discarded(why status.Discard, messages int) {
 		vh.CountDiscarded(why, messages)
 	}
 }
+
+// discardAll counts the messages of a queue that is being deleted, in whatever state they are. Called with q.mu held.
+func (q *Queue) discardAll() {
+	var in status.VHost
+	q.contents.AddTo(&in)
+	q.Discarded(status.QueueDeleted, in.Ready+in.Unacked+in.Delayed)
+}
