@@ -82,6 +82,10 @@ func (m *Machine) Pick(now Time, s Seq, out *Output) (Delivery, bool) {
 		return Delivery{}, false
 	}
 	m.lastUsed = now
+	if f := m.fair; f != nil && f.keyed && f.held(l, s.level()) {
+		waitsFor := f.each[s.level()].out // its key still waits for the same message
+		defer func() { f.each[s.level()].out = waitsFor }()
+	}
 	return m.handOut(l, s.level(), p, s.pos(), nil, false, out), true
 }
 

@@ -232,8 +232,11 @@ func (f *subqueues) held(l *list, subqueue int) bool {
 	if !f.keyed {
 		return f.most > 0 && subqueue >= f.first && l.with >= f.most
 	}
-	if subqueue < f.first || f.each[subqueue].out == 0 {
+	if subqueue < f.first {
 		return false
+	}
+	if l.with > 0 || f.each[subqueue].out == 0 { // Pick can take several
+		return l.with > 0
 	}
 	if f.holdsUp(l, f.each[subqueue].out-1) {
 		return true
