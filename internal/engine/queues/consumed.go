@@ -94,6 +94,7 @@ func (q consumed) Settle(w *Worker, list []Out, what Decision) {
 // Purge implements Contents.
 func (q consumed) Purge(w *Worker, at *queue.Cursor) (messages int, more bool) {
 	messages, more = q.m.Purge(at, &w.out)
+	q.Discarded(status.Purged, messages)
 	w.applyOutput(q.Queue)
 	return messages, more
 }

@@ -197,6 +197,7 @@ func (q *Queue) Delete(w *Worker, check func(consumers, ready int) *amqp.Error, 
 	q.timeToSettle.Store(int64(Untimed)) // what consumers still have is gone
 	gone()
 	q.rt.timers.disarm(q)
+	q.discardAll()
 	q.contents.Close(w)
 	if q.traits.HidesCounts {
 		ready = 0
