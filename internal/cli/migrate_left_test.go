@@ -13,6 +13,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/brokertest"
 	"github.com/warrenmq/warren/internal/cli/clitest"
 	"github.com/warrenmq/warren/internal/cli/command"
@@ -33,8 +34,8 @@ func peerEnd(t *testing.T) *migrationEnd {
 }
 
 // durableEnd is a WarrenMQ with a data directory, and with this virtual host.
-func durableEnd(t *testing.T, vhost string) *migrationEnd {
-	b := brokertest.NewDurable(t)
+func durableEnd(t *testing.T, vhost string, config ...broker.Config) *migrationEnd {
+	b := brokertest.NewDurable(t, config...)
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { b.ManagementHandler().ServeHTTP(w, r) }))
 	t.Cleanup(api.Close)
 	e := &migrationEnd{T: t, url: b.URL() + url.PathEscape(vhost), api: api.URL, vhost: vhost, broker: b}

@@ -7,9 +7,11 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/internal/cli/clitest"
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/shovel/transfer"
 )
 
 func TestMigrateRefusesTheWrongBrokers(t *testing.T) {
@@ -199,7 +201,7 @@ func TestMigrateThroughADefaultExchangeThatDelays(t *testing.T) {
 
 func TestMigrateNamesTheShovelsThatItCopies(t *testing.T) {
 	t.Parallel()
-	from, to := durableEnd(t, "/"), durableEnd(t, "/")
+	from, to := durableEnd(t, "/", broker.WithShovels(broker.Config{}, transfer.Start)), durableEnd(t, "/")
 	from.put("/parameters/shovel/%2F/pull", map[string]any{"value": map[string]string{"src-uri": "amqp://", "src-queue": "a", "dest-uri": "amqp://", "dest-queue": "b"}})
 	from.migrate(to, "--dry-run", command.ExitOK, "note: the definitions have the shovel pull in /")
 }
