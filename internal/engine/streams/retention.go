@@ -2,6 +2,7 @@ package streams
 
 import (
 	"github.com/warrenmq/warren/internal/core/queue"
+	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/streamlog"
 )
@@ -50,6 +51,7 @@ func (s *stream) trim() {
 	s.q.Lock()
 	r, deleted := s.retention(s.q.Config()), s.deleted
 	s.overLimit = false
+	first := s.first()
 	s.q.Unlock()
 	if s.log == nil || deleted {
 		return
@@ -58,6 +60,9 @@ func (s *stream) trim() {
 	s.q.Lock()
 	defer s.q.Unlock()
 	s.countMemory()
+	if !s.deleted {
+		s.q.Discarded(status.Retention, int(s.first()-first))
+	}
 	if err == nil {
 		s.watchLimits()
 		if s.overLimit { // time has passed, or the limits have changed meanwhile
