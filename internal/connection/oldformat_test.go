@@ -68,3 +68,32 @@ func TestPolicyNeedsUpgradeFormat(t *testing.T) {
 		}
 	}
 }
+
+// Where nothing can be refused, the log names the queue: when it is declared, and at each start.
+func TestWithheldSettingIsLogged(t *testing.T) {
+	for key, definition := range map[string]amqp.Table{
+		"key": arguments("key", "order"), "fair-by": arguments("fair-by", "tenant"), "key-on-dead": arguments("key-on-dead", "hold"),
+	} {
+		fsys := vfs.NewMem()
+		loadDir(t, fsys, "testdata/data-v4-format2")
+		e, said := openWarning(t, fsys)
+		names := func(when string) {
+			t.Helper()
+			if logged := said.take(); strings.Count(logged, "warren upgrade-format'\" setting="+key+" queue=later ") != 1 {
+				t.Errorf("%s, %s: %s", key, when, logged)
+			}
+		}
+		setPolicy(t, e, catalog.Policies, "p", "^later$", definition)
+		_, ch := open(t, e)
+		r := &wire.QueueDeclare{Queue: "later", Durable: true}
+		if key == "key-on-dead" {
+			r.Arguments = arguments("x-key", "order")
+		}
+		declare(t, ch, r)
+		names("the declaration")
+		e.Abandon()
+		e, said = openWarning(t, fsys)
+		names("a start")
+		e.Abandon()
+	}
+}

@@ -105,6 +105,17 @@ func TestRetentionWithoutWrites(t *testing.T) {
 	}
 }
 
+func TestRetentionIsPreviewed(t *testing.T) {
+	s := newIdleStream(t, true)
+	p := catalog.Policy{Pattern: "^s$", ApplyTo: "all", Definition: arguments("max-length-bytes", 3*idleBodyBytes+10_000)}
+	effects, err := s.e.PreviewPolicies("/", put(p.Entry(catalog.Policies, "/", "p")))
+	if err != nil || len(effects.Queues) != 1 || effects.Queues[0].Dropped != 7 {
+		t.Errorf("%+v, %v; want 7 dropped", effects.Queues, err)
+	}
+	s.pass(time.Minute)
+	s.has("after the preview", 10)
+}
+
 // What became too old while the broker was down goes at the start, and the rest when its time comes.
 func TestRetentionAfterAStart(t *testing.T) {
 	s := newIdleStream(t, true, amqp.Field{Key: "x-max-age", Value: "1h"})

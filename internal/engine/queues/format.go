@@ -12,7 +12,7 @@ func (q *Queue) Withheld(p policy.Applied) string {
 	if !q.def.Durable || !q.rt.Log.Keeps() || q.rt.logFormat >= store.FormatWithSubqueues {
 		return ""
 	}
-	asked, given := q.def.EffectiveConfig(p.Definitions()), q.effective(p)
+	asked, given := q.def.EffectiveConfig(q.InEffect(p).Definitions()), q.effective(p)
 	switch {
 	case asked.Key != given.Key:
 		return "key"
