@@ -17,8 +17,8 @@ import (
 	"github.com/warrenmq/warren/internal/amqpserver"
 	"github.com/warrenmq/warren/internal/auth"
 	"github.com/warrenmq/warren/internal/clock"
-	"github.com/warrenmq/warren/internal/connection"
 	"github.com/warrenmq/warren/internal/core/status"
+	"github.com/warrenmq/warren/internal/engine/admin"
 	"github.com/warrenmq/warren/internal/engine/queues"
 	"github.com/warrenmq/warren/internal/metrics"
 	"github.com/warrenmq/warren/internal/mgmt"
@@ -81,10 +81,10 @@ func newManagement(b *Broker, c *Config, users *auth.Users, provider httpapi.Pro
 	if c.Clock != nil {
 		clock = c.Clock
 	}
-	admin := connection.Admin{Engine: b.engine}
+	asUser := admin.Admin{Engine: b.engine}
 	m.api = mgmt.New(mgmt.Config{
 		Site:     ui.New(),
-		Topology: b.engine, Lookup: b.engine, Clients: b.engine, Sums: b.engine, Messages: admin, Changes: admin, Settings: settings{b}, Policies: b.engine,
+		Topology: b.engine, Lookup: b.engine, Clients: b.engine, Sums: b.engine, Messages: asUser, Changes: asUser, Settings: settings{b}, Policies: b.engine,
 		History:         &m.history,
 		LogTail:         b.logTail,
 		Definitions:     mgmt.Definitions{Source: b.engine, Edit: b.edit},
@@ -101,7 +101,10 @@ func newManagement(b *Broker, c *Config, users *auth.Users, provider httpapi.Pro
 		Jobs:   jobs,
 		Broker: b.engine, Start: queues.BrowseStart, Now: clock.Now, Logger: c.Logger,
 		Announce: b.engine.Announce,
-		NewMover: func(vhost string, user rights.User) (desk.Mover, error) { return admin.NewMover(vhost, user) },
+		NewMover: func(vhost string, user rights.User) (desk.Mover, error) {
+			m, err := asUser.NewMover(vhost, user)
+			return deskMover{m}, err
+		},
 	})
 	m.readings, m.now = b.engine.Readings, clock.Now
 	watch.New(m.api.Router, watch.Config{Broker: b.engine, Done: m.ctx.Done(), Now: clock.Now})
@@ -226,4 +229,16 @@ func (b *Broker) listeners() []status.Listener {
 		add(s.protocol, s.addr, s.protocol == "https")
 	}
 	return all
+}
+
+// deskMover is an admin.Mover as jobs use it.
+type deskMover struct{ *admin.Mover }
+
+func (m deskMover) Publish(p status.Publication) (uint64, error) {
+	return m.Mover.Publish(context.Background(), status.Move{Publication: p, Again: true})
+}
+
+func (m deskMover) Outcome(number uint64) (arrived, refused bool) {
+	result := m.Mover.Outcome(number)
+	return result == status.Accepted, result == status.Refused
 }

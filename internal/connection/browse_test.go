@@ -7,6 +7,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/engine"
+	"github.com/warrenmq/warren/internal/engine/admin"
 	"github.com/warrenmq/warren/internal/engine/queues"
 	"github.com/warrenmq/warren/internal/rights"
 	"github.com/warrenmq/warren/internal/vfs"
@@ -49,13 +50,9 @@ func TestBrowseColdPages(t *testing.T) {
 		if err != nil || !ok {
 			t.Fatal(ok, err)
 		}
-		b, derr := ch.conn.Out.drain()
-		if derr != nil {
-			t.Fatal(derr)
-		}
-		m, err := readGetOk(b)
-		if err != nil || m.Redelivered || binary.BigEndian.Uint64(m.Body) != id+1 {
-			t.Fatalf("message %d: %v, redelivered %v", id+1, err, m.Redelivered)
+		got := drain(t, ch.conn)[0]
+		if got.method.(*wire.BasicGetOk).Redelivered || got.id != id+1 {
+			t.Fatalf("message %d: %+v", id+1, got)
 		}
 	}
 	out := 0
@@ -78,7 +75,7 @@ func TestMover(t *testing.T) {
 	_, ch := open(t, e)
 	declare(t, ch, &wire.QueueDeclare{Queue: "to", Durable: true})
 	_, names := browsed(t, e, "q")
-	m, err := Admin{Engine: e}.NewMover("/", rights.User{Name: "guest"})
+	m, err := admin.Admin{Engine: e}.NewMover("/", rights.User{Name: "guest"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +97,7 @@ func TestMover(t *testing.T) {
 			if first+i == 1000 {
 				p.Key = "nowhere"
 			}
-			number, err := m.Publish(p)
+			number, err := m.Publish(t.Context(), status.Move{Publication: p})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -110,7 +107,8 @@ func TestMover(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i, number := range numbers {
-			arrived, refused := m.Outcome(number)
+			result := m.Outcome(number)
+			arrived, refused := result == status.Accepted, result == status.Refused
 			if arrived == (first+i == 1000) || refused {
 				t.Errorf("message %d: arrived %v, refused %v", first+i, arrived, refused)
 			}

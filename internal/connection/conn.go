@@ -34,8 +34,6 @@ type Info struct {
 	ChannelMax       uint16
 	HeartbeatSeconds uint16
 	TLS              *status.TLS // nil without
-	// Hidden: the connection belongs to the broker itself and is not listed.
-	Hidden bool
 }
 
 // Endpoint is one end of a connection. Port is 0 inside the process.
@@ -69,7 +67,7 @@ type Conn struct {
 
 // Open adds a connection to a virtual host.
 func Open(e *engine.Engine, vhost string, info Info) (*Conn, *amqp.Error) {
-	session, err := e.NewSession(vhost, rights.User{Name: info.User, Grants: info.Grants}, info.Hidden)
+	session, err := e.NewSession(vhost, rights.User{Name: info.User, Grants: info.Grants})
 	if err != nil {
 		return nil, err
 	}

@@ -91,6 +91,9 @@ func (c *Consumer) Deliver(w *queues.Worker, q *queues.Queue, ds []queue.Deliver
 		}
 		rec := w.Record(q, d, from)
 		if rec == nil {
+			rec = w.Reread(q, d, from)
+		}
+		if rec == nil {
 			c.giveUp(int(d.Entry.BodyBytes))
 			w.Refuse(d)
 			continue
@@ -340,7 +343,7 @@ func (ch *Channel) Get(name string, noAck bool) (ok bool, err *amqp.Error) {
 const maxGetSources = 256
 
 // Got implements queues.Polled. It sends get-ok.
-func (ch *Channel) Got(w *queues.Worker, q *queues.Queue, d *queue.Delivery, ready int) {
+func (ch *Channel) Got(w *queues.Worker, q *queues.Queue, d *queue.Delivery, rec message.Record, ready int) {
 	o := ch.conn.Out
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -366,8 +369,7 @@ func (ch *Channel) Got(w *queues.Worker, q *queues.Queue, d *queue.Delivery, rea
 		ch.counts[status.Redeliver]++
 	}
 	before := len(o.buf)
-	rec := w.Record(q, d, nil)
-	if !o.closed && rec != nil {
+	if !o.closed {
 		o.buf = rec.AppendGetOk(o.buf, ch.target, tag, again, uint32(ready))
 	}
 	o.held.Add(int64(len(o.buf) - before))

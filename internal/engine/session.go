@@ -63,9 +63,12 @@ type Session struct {
 	rights       *rights.Rights // in book; see may
 }
 
-// NewSession begins a session in a virtual host. Call Enter afterwards. A hidden session belongs to
-// the broker itself and is not listed.
-func (e *Engine) NewSession(vhost string, user rights.User, hidden bool) (*Session, *amqp.Error) {
+// NewSession begins a session in a virtual host. Call Enter afterwards.
+func (e *Engine) NewSession(vhost string, user rights.User) (*Session, *amqp.Error) {
+	return e.newSession(vhost, user, false)
+}
+
+func (e *Engine) newSession(vhost string, user rights.User, hidden bool) (*Session, *amqp.Error) {
 	vh := e.vhost(vhost)
 	if vh == nil {
 		return nil, ErrNoVHost(vhost)

@@ -18,7 +18,6 @@ import (
 	"github.com/warrenmq/warren/internal/mgmt/settings"
 	"github.com/warrenmq/warren/internal/rights"
 	"github.com/warrenmq/warren/internal/shovel"
-	"github.com/warrenmq/warren/internal/wire"
 )
 
 // Topology reads what is declared in the virtual hosts. Lists are in no particular order
@@ -72,8 +71,12 @@ type Messages interface {
 
 // Changes changes the topology on behalf of a user. Its errors are protocol errors.
 type Changes interface {
-	// Change executes a method of class queue or exchange.
-	Change(vhost string, user rights.User, m wire.Method) error
+	DeclareQueue(vhost string, user rights.User, q topology.DeclareQueue) error
+	DeleteQueue(vhost string, user rights.User, name string, ifUnused, ifEmpty bool) error
+	DeclareExchange(vhost string, user rights.User, x topology.DeclareExchange) error
+	DeleteExchange(vhost string, user rights.User, name string, ifUnused bool) error
+	Bind(vhost string, user rights.User, b topology.Binding) error
+	Unbind(vhost string, user rights.User, b topology.Binding) error
 }
 
 // Settings reads and changes the catalogue of virtual hosts, users, and everything that

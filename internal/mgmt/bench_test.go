@@ -12,6 +12,7 @@ import (
 	"github.com/warrenmq/warren/internal/connection"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/engine"
+	"github.com/warrenmq/warren/internal/engine/admin"
 	"github.com/warrenmq/warren/internal/wire"
 )
 
@@ -33,7 +34,7 @@ func BenchmarkQueues(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	api := New(Config{Topology: e, Lookup: e, Clients: e, Sums: e, Messages: connection.Admin{Engine: e}, Settings: e, Policies: e, Users: auth.New(e.Catalog),
+	api := New(Config{Topology: e, Lookup: e, Clients: e, Sums: e, Messages: admin.Admin{Engine: e}, Settings: e, Policies: e, Users: auth.New(e.Catalog),
 		Listeners: func() []status.Listener { return nil }, Now: clock.Machine{}.Now})
 	for _, path := range []string{
 		"/api/overview", "/api/queues?page=1", "/api/queues?page=1&sort=messages", "/api/queues?page=1&name=99&use_regex=true",

@@ -8,15 +8,10 @@ import (
 	"github.com/warrenmq/warren/internal/core/exchange"
 	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
-	"github.com/warrenmq/warren/internal/wire"
 )
 
-// change makes a change. As in RabbitMQ, protocol errors of changes are reported without
-// their codes.
-func (q *request) change(vhost string, m wire.Method) error {
-	return changeFailure(q.api.Changes.Change(vhost, q.Caller.User, m))
-}
-
+// changeFailure returns the answer to a change that has failed. As in RabbitMQ, protocol errors of changes are reported
+// without their codes.
 func changeFailure(err error) error {
 	var e *amqp.Error
 	if !errors.As(err, &e) {
@@ -91,8 +86,9 @@ func (q *request) putQueue() error {
 		return httpapi.BadRequest("a queue's name has 1 to 255 bytes")
 	}
 	there := q.api.Lookup.Queue(vhost, name) != nil
-	if err := q.change(vhost, &wire.QueueDeclare{Queue: name, Durable: d.durable, AutoDelete: d.autoDelete, Arguments: d.args}); err != nil {
-		return err
+	err = q.api.Changes.DeclareQueue(vhost, q.Caller.User, topology.DeclareQueue{Name: name, Durable: d.durable, AutoDelete: d.autoDelete, Args: d.args})
+	if err != nil {
+		return changeFailure(err)
 	}
 	return q.Done(!there)
 }
@@ -103,10 +99,9 @@ func (q *request) deleteQueue() error {
 		return err
 	}
 	values := q.HTTP.URL.Query()
-	err = q.change(q.Params[0], &wire.QueueDelete{Queue: h.Name(),
-		IfUnused: values.Get("if-unused") == "true", IfEmpty: values.Get("if-empty") == "true"})
+	err = q.api.Changes.DeleteQueue(q.Params[0], q.Caller.User, h.Name(), values.Get("if-unused") == "true", values.Get("if-empty") == "true")
 	if err != nil {
-		return err
+		return changeFailure(err)
 	}
 	return q.NoContent()
 }
@@ -129,10 +124,10 @@ func (q *request) putExchange() error {
 		return httpapi.BadRequest("an exchange's name has at most 255 bytes")
 	}
 	there := q.api.Topology.Exchange(vhost, name) != nil
-	err = q.change(vhost, &wire.ExchangeDeclare{Exchange: name, Type: kind, Durable: d.durable, AutoDelete: d.autoDelete,
-		Internal: internal, Arguments: d.args})
+	err = q.api.Changes.DeclareExchange(vhost, q.Caller.User, topology.DeclareExchange{Name: name, Type: kind, Durable: d.durable,
+		AutoDelete: d.autoDelete, Internal: internal, Args: d.args})
 	if err != nil {
-		return err
+		return changeFailure(err)
 	}
 	return q.Done(!there)
 }
@@ -146,8 +141,8 @@ func (q *request) deleteExchange() error {
 	if q.api.Topology.Exchange(vhost, name) == nil {
 		return httpapi.ErrNotFound()
 	}
-	if err := q.change(vhost, &wire.ExchangeDelete{Exchange: name, IfUnused: q.HTTP.URL.Query().Get("if-unused") == "true"}); err != nil {
-		return err
+	if err := q.api.Changes.DeleteExchange(vhost, q.Caller.User, name, q.HTTP.URL.Query().Get("if-unused") == "true"); err != nil {
+		return changeFailure(err)
 	}
 	return q.NoContent()
 }
@@ -171,14 +166,10 @@ func postBinding(kind exchange.DestKind) func(*request) error {
 		if err != nil {
 			return err
 		}
-		var m wire.Method = &wire.QueueBind{Queue: which.To, Exchange: which.From, RoutingKey: key, Arguments: args}
-		if kind == exchange.Exchange {
-			m = &wire.ExchangeBind{Destination: which.To, Source: which.From, RoutingKey: key, Arguments: args}
+		b := topology.Binding{Source: which.From, Kind: kind, Dest: which.To, Key: key, Args: args}
+		if err := q.api.Changes.Bind(vhost, q.Caller.User, b); err != nil {
+			return changeFailure(err)
 		}
-		if err := q.change(vhost, m); err != nil {
-			return err
-		}
-		b := topology.Binding{Key: key, Args: args}
 		// As in RabbitMQ, a space becomes a plus, and the key is escaped again as a
 		// segment of a path, although it is already escaped.
 		q.W.Header().Set("Location", url.QueryEscape(which.To)+"/"+url.QueryEscape(propertiesKey(&b)))
@@ -192,12 +183,9 @@ func deleteBinding(kind exchange.DestKind) func(*request) error {
 		if err != nil {
 			return err
 		}
-		var m wire.Method = &wire.QueueUnbind{Queue: b.Dest, Exchange: b.Source, RoutingKey: b.Key, Arguments: b.Args}
-		if kind == exchange.Exchange {
-			m = &wire.ExchangeUnbind{Destination: b.Dest, Source: b.Source, RoutingKey: b.Key, Arguments: b.Args}
-		}
-		if err := q.change(b.vhost, m); err != nil {
-			return err
+		err = q.api.Changes.Unbind(b.vhost, q.Caller.User, topology.Binding{Source: b.Source, Kind: kind, Dest: b.Dest, Key: b.Key, Args: b.Args})
+		if err != nil {
+			return changeFailure(err)
 		}
 		return q.NoContent()
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/definitions"
 	"github.com/warrenmq/warren/internal/engine"
+	"github.com/warrenmq/warren/internal/engine/admin"
 	"github.com/warrenmq/warren/internal/wire"
 )
 
@@ -62,7 +63,7 @@ func newRigWith(t *testing.T, c engine.Config) *rig {
 	}
 	r := &rig{t: t, e: e, users: auth.New(e.Catalog)}
 	r.api = New(Config{
-		Topology: e, Lookup: e, Clients: e, Sums: e, Messages: connection.Admin{Engine: e}, Changes: connection.Admin{Engine: e}, Settings: e, Policies: e, Users: r.users, Now: time.Now,
+		Topology: e, Lookup: e, Clients: e, Sums: e, Messages: admin.Admin{Engine: e}, Changes: admin.Admin{Engine: e}, Settings: e, Policies: e, Users: r.users, Now: time.Now,
 		Maintenance: &r.node, Limits: e, Sync: e.Sync, Logger: slog.New(slog.NewTextHandler(&r.log, nil)),
 		Definitions: Definitions{Source: e, Edit: func(change func(definitions.Target) error) error {
 			return e.Edit(func(x *engine.Edit) error { return change(x) })

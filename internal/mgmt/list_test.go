@@ -11,6 +11,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/amqp"
 	"github.com/warrenmq/warren/internal/connection"
+	"github.com/warrenmq/warren/internal/engine/admin"
 	"github.com/warrenmq/warren/internal/rights"
 	"github.com/warrenmq/warren/internal/wire"
 )
@@ -152,7 +153,7 @@ func (r *rig) live(queue string, port int) {
 	}
 	ch.Qos(3, false)
 	for range 5 {
-		if _, err := (connection.Admin{Engine: r.e}).PublishMessage(r.t.Context(), "/", rights.User{Name: "guest"}, publicationTo(queue)); err != nil {
+		if _, err := (admin.Admin{Engine: r.e}).PublishMessage(r.t.Context(), "/", rights.User{Name: "guest"}, publicationTo(queue)); err != nil {
 			r.t.Error(err)
 		}
 		if _, err := ch.Get(own, true); err != nil {

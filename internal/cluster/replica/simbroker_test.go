@@ -169,7 +169,7 @@ var queueNames = []string{"classic", "other", "quorum"}
 
 // open connects the client.
 func (b *broker) open() error {
-	s, aerr := b.e.NewSession("/", rights.User{Name: "guest"}, true)
+	s, aerr := b.e.NewSession("/", rights.User{Name: "guest"})
 	if aerr != nil {
 		return aerr
 	}
@@ -302,8 +302,8 @@ func (b *broker) get() error {
 }
 
 // Got implements queues.Polled.
-func (b *broker) Got(w *queues.Worker, q *queues.Queue, d *queue.Delivery, _ int) {
-	id := binary.BigEndian.Uint64(w.Record(q, d, nil).AppendBody(nil))
+func (b *broker) Got(w *queues.Worker, q *queues.Queue, d *queue.Delivery, rec message.Record, _ int) {
+	id := binary.BigEndian.Uint64(rec.AppendBody(nil))
 	w.SentPolled(q, d)
 	b.got = append(b.got, delivery{queues.Out{From: b.sources[q.Name()], Seq: d.Seq}, copied{q.Name(), id}})
 }

@@ -34,9 +34,10 @@ type Records interface {
 }
 
 // Polled receives a message that was polled (basic.get). Got is called with the queue's lock held,
-// and does what Consumer.Deliver does. ready is how many messages are left.
+// and does what Consumer.Deliver does. rec is what Worker.Record returns, and never nil. ready is how many
+// messages are left.
 type Polled interface {
-	Got(w *Worker, q *Queue, d *queue.Delivery, ready int)
+	Got(w *Worker, q *Queue, d *queue.Delivery, rec message.Record, ready int)
 }
 
 // deliver hands the deliveries in w.out to their consumers, with one call for each run of
@@ -64,6 +65,36 @@ func (w *Worker) Deliver(q *Queue, ds []queue.Delivery, from Records) (refused i
 	clear(w.refuse)
 	w.refuse = w.refuse[:0]
 	return refused
+}
+
+// noMessage returns an error if what a reference points to is in memory, but is no message. Loading it again would not help.
+func (rt *Runtime) noMessage(r store.Ref) error {
+	if _, ok := rt.Record(r); ok || !rt.Resident(uint64(r)) {
+		return nil
+	}
+	if _, ok := rt.Record(r); ok { // it has just been loaded
+		return nil
+	}
+	return errStored()
+}
+
+// rereads is how often a record is loaded again for a delivery that cannot be taken back.
+const rereads = 8
+
+// Reread is for a delivery for which Record has returned nil. One that needs an ack goes back to the queue, which loads it again
+// or sets it aside. Any other is settled already, so Reread tries harder, and says so if the message is lost. Called with the
+// queue's lock held.
+func (w *Worker) Reread(q *Queue, d *queue.Delivery, from Records) message.Record {
+	if !d.Done || from != nil {
+		return nil
+	}
+	for range rereads {
+		if rec := w.Record(q, d, nil); rec != nil {
+			return rec
+		}
+	}
+	w.rt.Logger.Error("a message for a consumer without acknowledgements cannot be read, and is dropped", "queue", q.def.Name, "vhost", q.vh.Name())
+	return nil
 }
 
 // Refuse takes a delivery back without counting it as an attempt, because its connection is closed
@@ -199,13 +230,13 @@ func (q *Queue) Get(w *Worker, noAck bool, to Polled) (ok bool, err *amqp.Error)
 			q.mu.Unlock()
 			return false, q.vh.NoQueue(q.def.Name)
 		}
-		d, ok := q.m.Get(w.now, noAck, &w.out)
+		d, rec, ok := w.poll(q, noAck)
 		fetch := store.Ref(w.out.Fetch)
 		page := w.out.Warm
 		w.out.Fetch, w.out.Warm = 0, false // loaded below, not by applyOutput
 		if ok {
 			w.logFacts(q) // before it can be sent
-			to.Got(w, q, &d, q.m.ReadyCount())
+			to.Got(w, q, &d, rec, q.m.ReadyCount())
 		} else if fetch == 0 {
 			w.counted.add(q, status.GetEmpty)
 		}
@@ -221,6 +252,9 @@ func (q *Queue) Get(w *Worker, noAck bool, to Polled) (ok bool, err *amqp.Error)
 			lost = nil // load has waited already
 		}
 		goOn()
+		if !page && lost == nil {
+			lost = w.rt.noMessage(fetch)
+		}
 		if (page || lost != nil) && w.rt.Log.Err() != nil {
 			return false, ErrDiskFailed()
 		}
@@ -232,9 +266,24 @@ func (q *Queue) Get(w *Worker, noAck bool, to Polled) (ok bool, err *amqp.Error)
 	}
 }
 
-// Pick is Get for the message with the given id. ok is false if that message is not in the queue or
-// not ready.
-func (q *Queue) Pick(w *Worker, id status.MessageID, to Polled) (ok bool, err *amqp.Error) {
+// poll hands out the next message, but only after it has read its record: the queue has forgotten a message that needs no
+// ack as soon as it is handed out. If the record is not in memory after all, poll asks for it as the machine does. Called with
+// q.mu held.
+func (w *Worker) poll(q *Queue, noAck bool) (d queue.Delivery, rec message.Record, ok bool) {
+	if d, ok = q.m.Peek(w.now, &w.out); !ok {
+		return d, nil, false
+	}
+	if rec = w.Record(q, &d, nil); rec == nil {
+		w.out.Fetch = d.Entry.Ref
+		return d, nil, false
+	}
+	d, ok = q.m.Get(w.now, noAck, &w.out)
+	return d, rec, ok
+}
+
+// Borrow takes the message with the given id for a move; see queue.Machine.Borrow. ok is false if that message is not in the
+// queue or not ready. Its record has no delivery counts.
+func (q *Queue) Borrow(w *Worker, id status.MessageID, to Polled) (ok bool, err *amqp.Error) {
 	for {
 		q.mu.Lock()
 		if q.deleted {
@@ -261,13 +310,17 @@ func (q *Queue) Pick(w *Worker, id status.MessageID, to Polled) (ok bool, err *a
 			}
 			continue
 		}
-		var d queue.Delivery
+		d := queue.Delivery{Entry: entry}
+		var rec message.Record
 		if there {
-			d, ok = q.m.Pick(w.now, id, &w.out)
+			if rec = w.Record(q, &d, nil); rec == nil {
+				q.mu.Unlock()
+				return false, errStored()
+			}
+			d, ok = q.m.Borrow(w.now, id, &w.out)
 		}
 		if ok {
-			w.logFacts(q) // before it can be sent
-			to.Got(w, q, &d, q.m.ReadyCount())
+			to.Got(w, q, &d, rec, q.m.ReadyCount())
 		}
 		w.applyOutput(q)
 		q.mu.Unlock()

@@ -27,10 +27,11 @@ type Decision uint8
 
 // The decisions about a delivery.
 const (
-	Ack     Decision = iota
-	Requeue          // to its place in the queue
-	Fail             // the same, but it counts as a failed delivery
-	Discard          // to the dead-letter exchange, if there is one
+	Ack         Decision = iota
+	Requeue              // to its place in the queue
+	Fail                 // the same, but it counts as a failed delivery
+	Discard              // to the dead-letter exchange, if there is one
+	Undelivered          // to its place, as if it had not been handed out
 )
 
 // Gather takes an acknowledged delivery, and reports whether it is the first since Apply.
@@ -129,6 +130,8 @@ func (q *Queue) decide(w *Worker, seq queue.Seq, what Decision) {
 		q.m.Return(seq, queue.Requeue, &w.out)
 	case Fail:
 		q.m.Return(seq, queue.Failed, &w.out)
+	case Undelivered:
+		q.m.Return(seq, queue.Undelivered, &w.out)
 	case Discard:
 		q.m.Reject(seq, &w.out)
 	}
