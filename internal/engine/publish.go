@@ -259,7 +259,7 @@ func (c *Session) route(w *queues.Worker, exchange string, m topology.Message, f
 		for _, d := range w.Route.Delayed {
 			r.delayed = append(r.delayed, d.Runtime.(*queues.Queue))
 		}
-		r.dedup = queues.Filters(w.Route.Dedup)
+		r.dedup = vh.duplicates.Filters(w.Route.Dedup)
 		r.apart = len(r.delayed)+len(r.dedup) > 0
 	}
 	r.remember = slices.Clone(w.Route.Remember) // nil if there are none

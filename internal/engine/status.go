@@ -215,7 +215,7 @@ func (e *Engine) NodeStatus() status.Node {
 		BodyBytes: e.rt.Arena.Used(), Memory: e.rt.Alarm.Budget.Parts(), MemoryLimitBytes: e.rt.Alarm.LimitBytes(), Failed: e.Err(),
 		Churn: status.Churn{
 			DeadLetters: e.rt.DeadLetters(), Parked: e.rt.Parked(), EventsLost: e.events.CutOff(),
-			TimedOut: e.timeouts.count.Load(),
+			TimedOut: e.timeouts.count.Load(), Deduplicated: e.rt.Deduplicated.Load(),
 		},
 	}
 	e.churn.AddTo(&n.Churn)

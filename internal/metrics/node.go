@@ -52,6 +52,7 @@ func (e *Exporter) node(t *text, n *status.Node) {
 		t.sample(parked, label("reason", reason), float64(n.Churn.Parked[reason]))
 	}
 	t.counter("warren_consumer_timeouts_total", "Messages that went back to their queues because they were not acknowledged in time", n.Churn.TimedOut)
+	t.counter("warren_messages_deduplicated_total", "Duplicates that exchanges and queues have dropped", n.Churn.Deduplicated)
 	t.counter("warren_event_streams_cut_total", "Streams of events that were ended because their client did not keep up", n.Churn.EventsLost)
 	if l := n.Log; l != nil {
 		t.histogram("warren_log_sync_seconds", "How long writes to the log took, with their sync", "", l.Syncs.Bounds, l.Syncs.Counts, l.Syncs.Sum)

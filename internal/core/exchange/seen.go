@@ -5,6 +5,9 @@ import "math"
 // Forever is the end of values without a time limit.
 const Forever = math.MaxInt64
 
+// Transient is the position of a message that does not survive a restart.
+const Transient = math.MaxUint64
+
 // Seen is what an exchange remembers in order to recognise duplicates. The zero value is
 // empty.
 type Seen struct {
@@ -93,10 +96,10 @@ func (s *Seen) tidy() {
 	s.order, s.first = kept, 0
 }
 
-// Each calls f for every value, the oldest first.
+// Each calls f for every value whose message is not Transient, the oldest first.
 func (s *Seen) Each(f func(v Value, until int64)) {
 	for _, e := range s.order[s.first:] {
-		if x := s.of[e.value]; x.number == e.number {
+		if x := s.of[e.value]; x.number == e.number && x.position != Transient {
 			f(e.value, x.until)
 		}
 	}

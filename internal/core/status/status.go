@@ -287,6 +287,8 @@ type Churn struct {
 	// TimedOut counts the messages that went back to their queues because their consumers did not
 	// acknowledge them in time.
 	TimedOut uint64
+	// Deduplicated counts the duplicates that exchanges and queues have dropped.
+	Deduplicated uint64
 	// EventsLost counts the readers of events that were disconnected because they were too slow.
 	EventsLost uint64
 }

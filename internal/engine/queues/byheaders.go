@@ -25,16 +25,35 @@ func (w *Worker) offerByHeaders(q *Queue, publishes []Publish, place int) {
 			value, has := hashOf(headers, by)
 			it.Priority, back = q.m.Subqueue(value, has), q.backFor(value, headers)
 		}
-		value := q.valueOf(headers)
-		if value != nil && it.Again() && q.m.HasValue(*value) {
-			value = nil
-		}
-		if value != nil && w.rt.Alarm.Budget.RefusesValues() && !q.m.HasValue(*value) {
-			w.RefusePublish(q, it, place)
+		if value := q.valueOf(headers); value != nil {
+			w.offerOnce(q, it, place, value, back)
 		} else {
-			w.offer(q, it, place, value, back)
+			w.offer(q, it, place, nil, back)
 		}
 		it.Priority = priority
+	}
+}
+
+// offerOnce offers a message with a value to a queue that removes duplicates. It is a duplicate only if its twin will do in its
+// place. Called with q.mu held.
+func (w *Worker) offerOnce(q *Queue, it *Publish, place int, value *queue.Value, back *uint64) {
+	switch has := q.m.HasValue(*value); {
+	case has && !it.Again() && q.m.Twin(*value, w.now, it.survivesIn(q)):
+	case has && q.m.Refuses(it.BodyBytes):
+		value = nil // the twin keeps it
+	case has:
+		q.m.ForgetValue(*value)
+	case !w.rt.Alarm.Budget.RefusesValues():
+	case it.From == nil: // no publisher would try again
+		value = nil
+	default:
+		w.RefusePublish(q, it, place)
+		return
+	}
+	published := q.m.Totals().Published
+	w.offer(q, it, place, value, back)
+	if value != nil && q.m.Totals().Published > published {
+		q.m.LearnDeadline(w.out.LastSeq, q.m.Deadline(w.out.LastSeq))
 	}
 }
 
@@ -87,6 +106,7 @@ func (q *Queue) valueOf(headers []byte) *queue.Value {
 // one is durable. Called with q.mu held.
 func (w *Worker) duplicate(q *Queue, it *Publish) {
 	q.duplicates++
+	w.rt.Deduplicated.Add(1)
 	if q.logged {
 		w.pos = max(w.pos, w.rt.Log.End())
 	}
@@ -96,7 +116,7 @@ func (w *Worker) duplicate(q *Queue, it *Publish) {
 // learnValues reads the headers of all messages, after a restart. If a message cannot be read, it does not
 // count. Called with q.mu held, before the queue is in operation.
 func (q *Queue) learnValues() {
-	learn := func(s queue.Seq, e *queue.Entry) {
+	learn := func(s queue.Seq, e *queue.Entry, deadline queue.Time) {
 		ref := store.Ref(e.Ref)
 		if q.rt.loadRecord(ref) != nil {
 			return
@@ -104,6 +124,7 @@ func (q *Queue) learnValues() {
 		if rec, ok := q.rt.Record(ref); ok {
 			if value := q.valueOf(headersOf(rec)); value != nil {
 				q.m.LearnValue(s, *value)
+				q.m.LearnDeadline(s, deadline)
 			}
 		}
 	}
@@ -113,13 +134,19 @@ func (q *Queue) learnValues() {
 		pages, more = q.m.ColdWhere(&at, func(*queue.Cold) bool { return true }, nil)
 		for _, page := range pages {
 			if q.rt.Log.LoadPage(q.id, page, &img) == nil {
-				img.Each(func(i int) { learn(queue.SeqOf(page.Level, page.Number, i), &img.Entries[i]) })
+				img.Each(func(i int) {
+					deadline := queue.Never
+					if i < len(img.Deadlines) {
+						deadline = img.Deadlines[i]
+					}
+					learn(queue.SeqOf(page.Level, page.Number, i), &img.Entries[i], deadline)
+				})
 			}
 		}
 	}
 	for at := (queue.Cursor{}); q.m.Walk(&at, func(h queue.Held) {
 		if h.Died == 0 {
-			learn(h.Seq, &h.Entry)
+			learn(h.Seq, &h.Entry, h.Deadline)
 		}
 	}); {
 	}

@@ -2,11 +2,13 @@ package queues
 
 import (
 	"encoding/binary"
+	"slices"
 	"sync"
 
 	"github.com/warrenmq/warren/internal/amqp"
 	"github.com/warrenmq/warren/internal/core/exchange"
 	"github.com/warrenmq/warren/internal/core/queue"
+	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/engine/memory"
 	"github.com/warrenmq/warren/internal/seglog"
@@ -16,9 +18,9 @@ import (
 // Duplicates is what the exchanges of a virtual host remember in order to remove duplicates: the
 // value of a header of each message that they have routed. The value is logged in one group with the
 // message, so after a crash either both are there or none. It is remembered with the message's
-// position in the log, and a duplicate is confirmed when that position is durable. If a queue refuses
-// the message, the value is not remembered, because the publisher will try again. The zero value is
-// empty.
+// position in the log, and a duplicate is confirmed when that position is durable. If the message is
+// not accepted, the value is not remembered, because the publisher will try again. The value of a message that
+// does not survive a restart is never logged, and stops no message that does. The zero value is empty.
 type Duplicates struct {
 	mu    sync.Mutex // taken after the lock of the topology and before those of queues
 	of    map[*topology.Exchange]*sightings
@@ -28,7 +30,8 @@ type Duplicates struct {
 // sightings is what one exchange remembers.
 type sightings struct {
 	exchange.Seen
-	removed uint64 // duplicates
+	removed   uint64 // duplicates
+	forgotten bool   // a message that was routed before Forget may still refer to it
 }
 
 // Filter is an exchange that removes duplicates, with what it had been told about them when a message was
@@ -36,12 +39,18 @@ type sightings struct {
 type Filter struct {
 	X   *topology.Exchange
 	how *exchange.Dedup
+	in  *sightings
 }
 
 // Filters returns the filters of exchanges that remove duplicates. Called with the topology's lock held.
-func Filters(exchanges []*topology.Exchange) (list []Filter) {
+func (d *Duplicates) Filters(exchanges []*topology.Exchange) (list []Filter) {
+	if len(exchanges) == 0 {
+		return nil
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	for _, x := range exchanges {
-		list = append(list, Filter{x, x.Dedup()})
+		list = append(list, Filter{x, x.Dedup(), d.in(x)})
 	}
 	return list
 }
@@ -49,6 +58,7 @@ func Filters(exchanges []*topology.Exchange) (list []Filter) {
 // Sighting is the value of one message in one exchange.
 type Sighting struct {
 	x     *topology.Exchange
+	in    *sightings
 	value exchange.Value
 	until int64
 	most  int // values that the exchange remembers
@@ -66,7 +76,7 @@ func Sightings(filters []Filter, rawProps []byte, now queue.Time) (list []Sighti
 	}
 	for _, f := range filters {
 		if v, until, ok := f.how.ValueOf(headers, int64(now)); ok {
-			list = append(list, Sighting{f.X, v, until, f.how.Values})
+			list = append(list, Sighting{f.X, f.in, v, until, f.how.Values})
 		}
 	}
 	return list
@@ -78,25 +88,37 @@ func Sightings(filters []Filter, rawProps []byte, now queue.Time) (list []Sighti
 func (d *Duplicates) Enqueue(w *Worker, queues []*Queue, it *Publish, list []Sighting) (known []*topology.Exchange, arrived bool, pos seglog.LSN) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	list = slices.DeleteFunc(list, func(s Sighting) bool { return s.in.forgotten })
+	survives := it.survives(queues)
 	for _, s := range list {
-		in := d.in(s.x)
-		if at, found := in.Find(s.value, int64(w.now)); found && !it.Again() {
-			in.removed++
-			known, pos = append(known, s.x), max(pos, seglog.LSN(at))
+		at, found := s.in.Find(s.value, int64(w.now))
+		if !found || it.Again() || at == exchange.Transient && survives {
+			continue
 		}
-	}
-	if len(known) > 0 {
+		s.in.removed++
+		w.rt.Deduplicated.Add(1)
 		it.fate |= duplicate
+		if known = append(known, s.x); at != exchange.Transient {
+			pos = max(pos, seglog.LSN(at))
+		}
 	}
 	if len(known) > 0 || len(queues) == 0 {
 		return known, false, pos
 	}
+	var logged []store.Definition
+	if survives {
+		logged = d.logged(list)
+	}
 	lockAll(queues)
-	arrived, _ = w.enqueueLocked(queues, it, nil, d.logged(list))
+	arrived, _ = w.enqueueLocked(queues, it, nil, logged)
 	unlockAll(queues)
-	if arrived && it.fate&refused == 0 {
+	if it.Result() == status.Accepted {
+		at := uint64(exchange.Transient)
+		if survives {
+			at = uint64(w.pos)
+		}
 		for _, s := range list {
-			d.remember(&w.rt.Alarm.Budget, s, w.pos, w.now)
+			d.remember(&w.rt.Alarm.Budget, s, at, w.now)
 		}
 	}
 	return nil, arrived, w.pos
@@ -116,13 +138,13 @@ func (d *Duplicates) in(x *topology.Exchange) *sightings {
 }
 
 // remember adds a value. If memory is short, the exchange forgets older ones. Called with d.mu held.
-func (d *Duplicates) remember(budget *memory.Budget, s Sighting, pos seglog.LSN, now queue.Time) {
+func (d *Duplicates) remember(budget *memory.Budget, s Sighting, pos uint64, now queue.Time) {
 	if d.ended {
 		return
 	}
-	in := d.in(s.x)
+	in := s.in
 	before := in.Len()
-	in.Remember(s.value, s.until, uint64(pos), int64(now), s.most)
+	in.Remember(s.value, s.until, pos, int64(now), s.most)
 	budget.Histories.Add(exchange.SeenBytes * int64(in.Len()-before))
 	for in.Len() > 0 && budget.RefusesHistories(budget.Histories.Load()) {
 		in.ForgetOldest()
@@ -152,6 +174,13 @@ func seen(x *topology.Exchange, values []byte) store.Definition {
 
 func appendSeen(b []byte, v exchange.Value, until int64) []byte {
 	return binary.LittleEndian.AppendUint64(append(b, v[:]...), uint64(until))
+}
+
+// unsee makes what logged has returned say nothing, in as many bytes: its values have long expired.
+func unsee(defs []store.Definition) {
+	for i := range defs {
+		defs[i].Key = string(appendSeen(nil, exchange.Value([]byte(defs[i].Key)), 0))
+	}
 }
 
 // Hold returns everything that durable exchanges remember. Nothing is added or logged until release is
@@ -184,7 +213,7 @@ func (d *Duplicates) Restore(budget *memory.Budget, x *topology.Exchange, def *s
 	defer d.mu.Unlock()
 	for b := []byte(def.Key); len(b) >= seenBytes; b = b[seenBytes:] {
 		value, until := exchange.Value(b), int64(binary.LittleEndian.Uint64(b[seenBytes-8:]))
-		d.remember(budget, Sighting{x, value, until, x.Dedup().Values}, 0, now)
+		d.remember(budget, Sighting{x, d.in(x), value, until, x.Dedup().Values}, 0, now)
 	}
 }
 
@@ -205,6 +234,7 @@ func (d *Duplicates) Forget(budget *memory.Budget, x *topology.Exchange) {
 	defer d.mu.Unlock()
 	if s := d.of[x]; s != nil {
 		budget.Histories.Add(-exchange.SeenBytes * int64(s.Len()))
+		s.forgotten = true
 		delete(d.of, x)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/internal/core/queue"
+	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/store"
 )
 
@@ -91,6 +92,10 @@ func (w *Worker) putAll(queues []*Queue, publishes []Publish, logged bool, moved
 		q.contents.Put(w, publishes, qi)
 	}
 	if n > 0 {
+		if len(seen) > 0 && publishes[0].Result() != status.Accepted {
+			unsee(seen) // the publisher will try again, also after a restart
+		}
+		g.Define(seen)
 		w.pos = max(w.pos, g.Done())
 	}
 }
@@ -98,7 +103,7 @@ func (w *Worker) putAll(queues []*Queue, publishes []Publish, logged bool, moved
 // logGroup writes publish records for the persistent publishes. n is the number of records. If the publish
 // is a dead letter that is being moved, moved is that dead letter, and the record that settles it
 // in its source queue goes into the same group. Otherwise moved is nil.
-// seen goes into the group, too.
+// The group has room for seen, too.
 func (w *Worker) logGroup(queues []*Queue, publishes []Publish, moved *deadLetter, seen []store.Definition) (g store.Group, n int) {
 	bytes, force := 0, false
 	for i := range publishes {
@@ -123,7 +128,6 @@ func (w *Worker) logGroup(queues []*Queue, publishes []Publish, moved *deadLette
 		moved.settled = true
 	}
 	w.write(&g, queues, publishes)
-	g.Define(seen)
 	return g, n
 }
 
@@ -254,9 +258,6 @@ func (w *Worker) enqueueLocked(queues []*Queue, it *Publish, moved *deadLetter, 
 	}
 	if len(live) == 0 {
 		return false, false
-	}
-	if len(seen) > 0 && slices.ContainsFunc(live, func(q *Queue) bool { return q.contents.Refuses(it.BodyBytes) }) {
-		seen = nil // the publisher will try again
 	}
 	publishes := []Publish{*it}
 	if AnyKeepsAll(live) || it.Blob != nil {

@@ -72,6 +72,16 @@ func (it *Publish) Keep() {
 	}
 }
 
+// survivesIn reports whether the message would survive a restart in a queue.
+func (it *Publish) survivesIn(q *Queue) bool {
+	return q.logged && (q.traits.KeepsAll || it.Flags&queue.Persistent != 0 && !it.kept)
+}
+
+// survives reports whether the message would survive a restart in all of the queues that do, and there is one.
+func (it *Publish) survives(queues []*Queue) bool {
+	return anyLogged(queues) && !slices.ContainsFunc(queues, func(q *Queue) bool { return q.logged && !it.survivesIn(q) })
+}
+
 // Returned is the publish as its publisher gets it back.
 func (it *Publish) Returned() Message {
 	if it.Move != nil {
