@@ -115,6 +115,7 @@ type VHost struct {
 	e         *Engine
 	publishes counts.Sums                      // what happens before a message is in a queue
 	byType    [topology.QueueTypes]counts.Sums // what happens in queues
+	discarded counts.Discards
 	inflow    counts.Inflow
 	traffic   counts.Traffic // bytes only
 	meter     counts.Meter

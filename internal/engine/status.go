@@ -197,9 +197,14 @@ func (vh *VHost) Count(t topology.QueueType, c *status.Counts) {
 	vh.byType[t].Add(c)
 }
 
+// CountDiscarded implements queues.VHost.
+func (vh *VHost) CountDiscarded(why status.Discard, messages int) {
+	vh.discarded[why].Add(uint64(messages))
+}
+
 // counted returns the part of a virtual host's status that only grows.
 func (vh *VHost) counted() (s status.VHost) {
-	s.Counts, s.Inflow = vh.publishes.Counts(), vh.inflow.Status()
+	s.Counts, s.Inflow, s.Discarded = vh.publishes.Counts(), vh.inflow.Status(), vh.discarded.Status()
 	for t := range vh.byType {
 		s.ByType[t] = vh.byType[t].Counts()
 		s.Counts.Add(&s.ByType[t])

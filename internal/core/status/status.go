@@ -238,6 +238,8 @@ type VHost struct {
 	// ByType divides the deliveries and acknowledgements in Counts by queue type.
 	ByType [topology.QueueTypes]Counts
 	Inflow Inflow
+	// Discarded counts the messages that were thrown away on request.
+	Discarded Discards
 	// Publishers is the number of channels on which something was published. Unconfirmed is the number
 	// of publishes on all channels that still wait for their confirm.
 	Publishers               int
@@ -269,6 +271,7 @@ func (v *VHost) Add(w VHost) {
 		v.ByType[i].Add(&w.ByType[i])
 	}
 	v.Inflow.Add(&w.Inflow)
+	v.Discarded.Add(&w.Discarded)
 	v.Publishers += w.Publishers
 	v.Unconfirmed += w.Unconfirmed
 	v.ReadyBytes += w.ReadyBytes

@@ -2,6 +2,7 @@ package queues
 
 import (
 	"github.com/warrenmq/warren/internal/core/queue"
+	"github.com/warrenmq/warren/internal/core/status"
 )
 
 // Out is one unacknowledged delivery.
@@ -133,6 +134,8 @@ func (q *Queue) decide(w *Worker, seq queue.Seq, what Decision) {
 	case Undelivered:
 		q.m.Return(seq, queue.Undelivered, &w.out)
 	case Discard:
-		q.m.Reject(seq, &w.out)
+		if q.m.Reject(seq, &w.out) && !q.config.HasDLX {
+			q.Discarded(status.Rejected, 1)
+		}
 	}
 }
