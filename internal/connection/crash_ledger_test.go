@@ -48,9 +48,11 @@ const (
 func onceByExchange(id uint64) uint64 { return id>>(idBits+2) + 1 }
 func onceByQueue(id uint64) uint64    { return id>>idBits*0x9e3779b97f4a7c15>>32%40 + 1 }
 
-// onceOf returns a message's value if there may be no other message with it in the queue, else 0.
+// onceOf returns a message's value if there may be no other message with it in the queue, else 0. A transient message stops
+// no persistent one.
 func onceOf(q *queues.Queue, id uint64) uint64 {
 	switch {
+	case id&idPersistent == 0:
 	case id&idOnce != 0:
 		return onceByExchange(id)
 	case q.Deduplicates():
@@ -114,7 +116,7 @@ func (o *observer) queue(q *queues.Queue, s *state) {
 			o.ids[at] = id
 		}
 		s.copies[at] = held{id: id, delivered: h.Entry.Flags&queue.Redelivered != 0 || h.Out, died: h.Entry.Flags&store.FlagDead != 0}
-		if value := onceOf(q, id); value > 0 {
+		if value := onceOf(q, id); value > 0 && (id&idOnce != 0 || h.Deadline > q.Runtime().Now()) { // an expired twin does not count in a queue
 			if once[value] {
 				o.fail("queue %s has a duplicate of %x", q.Name(), id)
 			}
@@ -142,7 +144,11 @@ func (o *observer) cold(q *queues.Queue, see func(queue.Held)) {
 				continue
 			}
 			img.Each(func(i int) {
-				see(queue.Held{Seq: queue.Seq(uint64(at.Level)<<56 | (at.Number*queue.PageLen + uint64(i))), Entry: img.Entries[i]})
+				h := queue.Held{Seq: queue.Seq(uint64(at.Level)<<56 | (at.Number*queue.PageLen + uint64(i))), Entry: img.Entries[i], Deadline: queue.Never}
+				if i < len(img.Deadlines) {
+					h.Deadline = img.Deadlines[i]
+				}
+				see(h)
 			})
 		}
 	}

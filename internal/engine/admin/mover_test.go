@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -22,8 +23,9 @@ import (
 type rig struct {
 	*testing.T
 	Admin
-	user  rights.User
-	mover *Mover
+	user    rights.User
+	mover   *Mover
+	abandon func() // ends the engine as a crash would
 }
 
 func newRig(t *testing.T, fsys vfs.FS) *rig {
@@ -36,7 +38,8 @@ func newRig(t *testing.T, fsys vfs.FS) *rig {
 	e, err := engine.New(c)
 	r := &rig{T: t, Admin: Admin{e}, user: rights.User{Name: "guest"}}
 	r.must(err)
-	t.Cleanup(e.Abandon)
+	r.abandon = sync.OnceFunc(e.Abandon)
+	t.Cleanup(r.abandon)
 	r.mover, err = r.NewMover("/", r.user)
 	r.must(err)
 	return r
@@ -143,7 +146,7 @@ func TestCopyIsTheSameMessage(t *testing.T) {
 func TestGivingBackIsNoDelivery(t *testing.T) {
 	crash := func(r *rig, fsys vfs.FS) *rig {
 		r.must(r.Sync())
-		r.Abandon()
+		r.abandon()
 		return newRig(r.T, fsys)
 	}
 	for name, letGo := range map[string]func(r *rig, fsys vfs.FS, tag uint64) *rig{
