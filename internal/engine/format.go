@@ -64,6 +64,7 @@ func (e *Engine) warnStored() {
 		}
 		for _, q := range vh.top.Queues() {
 			warn("queue", q.Name, q.Ignored)
+			q.Runtime.(*queues.Queue).WarnRestored()
 		}
 		for _, x := range vh.top.Exchanges() {
 			warn("exchange", x.Name, x.Ignored)

@@ -24,8 +24,19 @@ func (q *Queue) Withheld(p policy.Applied) string {
 	return ""
 }
 
-// warnWithheld logs what Withheld returns. It is called whenever the queue begins to use policies.
+// warnWithheld is called whenever the queue begins to use policies. A start does that several times,
+// and calls WarnRestored at its end.
 func (q *Queue) warnWithheld(p policy.Applied) {
+	if !q.rt.restoring {
+		q.logWithheld(p)
+	}
+}
+
+// WarnRestored logs what is withheld from a queue that a start has found. Called before other
+// goroutines can see q.
+func (q *Queue) WarnRestored() { q.logWithheld(q.policies) }
+
+func (q *Queue) logWithheld(p policy.Applied) {
 	if key := q.Withheld(p); key != "" {
 		q.rt.Logger.Warn("a setting has no effect in a data directory of this format: "+store.UpgradeAdvice,
 			"setting", key, "queue", q.def.Name, "vhost", q.vh.Name(), "policy", p.Names().User)
