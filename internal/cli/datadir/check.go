@@ -14,10 +14,12 @@ import (
 
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/stdio"
+	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/inspect"
 	"github.com/warrenmq/warren/internal/mgmt/desk/jobfile"
 	"github.com/warrenmq/warren/internal/seglog"
 	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/suggest"
 	"github.com/warrenmq/warren/internal/vfs"
 )
 
@@ -111,7 +113,7 @@ func refuseNode(dir string) error {
 		return nil
 	}
 	return &command.UsageError{Text: fmt.Sprintf("%s belongs to a node of a cluster: stop the node, copy the data of its broker to a new directory "+
-		"with 'warren cluster extract --data %s --out NEWDIR', and repeat this command with NEWDIR", dir, dir)}
+		"with 'warren cluster extract --data %s --out NEWDIR', and repeat this command with NEWDIR", dir, word(dir))}
 }
 
 // open reads a directory. If it cannot be read at all, that is a usage error, so that
@@ -134,7 +136,7 @@ func open(dir string) (*inspect.Inspection, error) {
 
 func printInspection(w io.Writer, dir string, in *inspect.Inspection) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "data directory %s\n\n", dir)
+	fmt.Fprintf(&b, "data directory %s\n\n", stdio.Visible(dir))
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "file\trecords\tfirst\tlast\tbytes\t")
 	for _, f := range in.Log.Files {
@@ -146,7 +148,7 @@ func printInspection(w io.Writer, dir string, in *inspect.Inspection) error {
 	}
 	t.Flush() // writes to memory, so it cannot fail
 	if in.Checkpoint != "" {
-		fmt.Fprintf(&b, "checkpoint %s: at its next start the broker reads the log from LSN %d\n", in.Checkpoint, in.Log.Checkpoint.From)
+		fmt.Fprintf(&b, "checkpoint %s: at its next start the broker reads the log from LSN %d\n", stdio.Visible(in.Checkpoint), in.Log.Checkpoint.From)
 	}
 	switch {
 	case in.Log.Clean:
@@ -169,15 +171,16 @@ func printInspection(w io.Writer, dir string, in *inspect.Inspection) error {
 		t = tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
 		fmt.Fprintln(t, "messages\tredelivered\tbytes\tlost\t  queue")
 		for _, q := range in.Queues {
-			fmt.Fprintf(t, "%d\t%d\t%d\t%d\t  %s in %s\n", q.Messages, q.Redelivered, q.BodyBytes, len(q.Unreadable), q.Name, q.VHost)
+			fmt.Fprintf(t, "%d\t%d\t%d\t%d\t  %s\n", q.Messages, q.Redelivered, q.BodyBytes, len(q.Unreadable), named(&q.Definition))
 		}
 		t.Flush() // writes to memory, so it cannot fail
 	}
 	b.WriteString("\n")
+	printWithoutEffect(&b, in)
 	jobsRead := printJobs(&b, dir)
 	if in.Damaged() {
 		printDamage(&b, in)
-		fmt.Fprintf(&b, "'warren salvage %s NEWDIR' copies everything that can be read\n", dir)
+		fmt.Fprintf(&b, "'warren salvage %s NEWDIR' copies everything that can be read\n", word(dir))
 	} else if jobsRead {
 		b.WriteString("everything can be read\n")
 	} else {
@@ -187,12 +190,45 @@ func printInspection(w io.Writer, dir string, in *inspect.Inspection) error {
 	return err
 }
 
+// named returns the name of a queue or an exchange with its virtual host, for a terminal.
+func named(d *store.Definition) string { return stdio.Visible(d.Name + " in " + d.VHost) }
+
+// word returns a directory as part of a suggested command.
+func word(dir string) string {
+	if strings.HasPrefix(dir, "-") {
+		dir = "./" + dir
+	}
+	return suggest.Quote(dir)
+}
+
+// printWithoutEffect lists the features that the directory's format does not have, and the stored
+// arguments that a broker ignores. Neither is damage.
+func printWithoutEffect(b *strings.Builder, in *inspect.Inspection) {
+	if missing := store.MissingFeatures(in.Log.Format); len(missing) > 0 {
+		fmt.Fprintf(b, "format %d: until 'warren upgrade-format' these are off: %s\n", in.Log.Format, strings.Join(missing, "; "))
+	}
+	note := func(kind string, d *store.Definition, ignored []topology.IgnoredArg) {
+		for _, a := range ignored {
+			fmt.Fprintf(b, "%s %s: the argument %s has no effect, and would be refused in a new %s: %s\n", kind, named(d), a.Name, kind, stdio.Visible(a.Reason))
+		}
+	}
+	// The errors are among the damage.
+	for _, q := range in.Queues {
+		ignored, _ := topology.CheckStoredQueue(q.Args)
+		note("queue", &q.Definition, ignored)
+	}
+	for _, x := range in.Exchanges {
+		ignored, _ := topology.CheckStoredExchange(x.Name, x.Type, x.Args)
+		note("exchange", &x, ignored)
+	}
+}
+
 // printJobs describes the file with the jobs of the management API, if there is one. Damage to it is no
 // damage to the directory: nothing but the list of jobs is lost. ok is false if there is any.
 func printJobs(b *strings.Builder, dir string) (ok bool) {
 	jobs, err := jobfile.Read(vfs.OS{}, filepath.Join(dir, jobfile.Name))
 	if err != nil {
-		fmt.Fprintf(b, "%s cannot be read, so the next start forgets the earlier jobs; no message is affected: %v\n", jobfile.Name, err)
+		fmt.Fprintf(b, "%s cannot be read, so the next start forgets the earlier jobs; no message is affected: %s\n", jobfile.Name, stdio.Visible(err.Error()))
 		return false
 	}
 	running := 0
@@ -213,7 +249,7 @@ const maxShown = 20
 // printDamage lists every damaged place and what is lost there.
 func printDamage(b *strings.Builder, in *inspect.Inspection) {
 	for _, s := range in.Bad {
-		fmt.Fprintf(b, "DAMAGED %s at offset %d: %s%s\n", s.File, s.Offset, s.Why, lostRecords(s))
+		fmt.Fprintf(b, "DAMAGED %s at offset %d: %s%s\n", stdio.Visible(s.File), s.Offset, stdio.Visible(s.Why), lostRecords(s))
 	}
 	unreadable := 0
 	for _, q := range in.Queues {
@@ -222,10 +258,10 @@ func printDamage(b *strings.Builder, in *inspect.Inspection) {
 		}
 		for i, u := range q.Unreadable {
 			if i == maxShown {
-				fmt.Fprintf(b, "LOST %d more of queue %s in %s\n", len(q.Unreadable)-i, q.Name, q.VHost)
+				fmt.Fprintf(b, "LOST %d more of queue %s\n", len(q.Unreadable)-i, named(&q.Definition))
 				break
 			}
-			fmt.Fprintf(b, "LOST a message of queue %s in %s, which was in %s at offset %d\n", q.Name, q.VHost, u.File, u.Offset)
+			fmt.Fprintf(b, "LOST a message of queue %s, which was in %s at offset %d\n", named(&q.Definition), u.File, u.Offset)
 		}
 		unreadable += len(q.Unreadable)
 	}
@@ -257,10 +293,10 @@ func lostRecords(s seglog.BadSpot) string {
 
 func printSalvaged(w io.Writer, dir, newDir string, in *inspect.Inspection) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "copied from %s to %s: %s, %s, %s\n", dir, newDir,
+	fmt.Fprintf(&b, "copied from %s to %s: %s, %s, %s\n", stdio.Visible(dir), stdio.Visible(newDir),
 		stdio.Count(len(in.Exchanges), "exchange"), stdio.Count(len(in.Queues), "queue"), stdio.Count(len(in.Bindings), "binding"))
 	for _, q := range in.Queues {
-		fmt.Fprintf(&b, "queue %s in %s: %s kept, %d lost\n", q.Name, q.VHost, stdio.Count(q.Messages, "message"), len(q.Unreadable))
+		fmt.Fprintf(&b, "queue %s: %s kept, %d lost\n", named(&q.Definition), stdio.Count(q.Messages, "message"), len(q.Unreadable))
 	}
 	if in.Damaged() {
 		printDamage(&b, in)

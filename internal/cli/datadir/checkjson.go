@@ -1,9 +1,9 @@
 package datadir
 
 import (
-	"encoding/json"
 	"io"
 
+	"github.com/warrenmq/warren/internal/cli/stdio"
 	"github.com/warrenmq/warren/internal/inspect"
 )
 
@@ -113,8 +113,5 @@ func newCheckReport(dir string, in *inspect.Inspection) *CheckReport {
 }
 
 func printInspectionJSON(w io.Writer, dir string, in *inspect.Inspection) error {
-	e := json.NewEncoder(w)
-	e.SetIndent("", "  ")
-	e.SetEscapeHTML(false) // the output is not for a web page
-	return e.Encode(newCheckReport(dir, in))
+	return stdio.WriteJSON(w, newCheckReport(dir, in))
 }

@@ -4,5 +4,6 @@
 // runs; check, dump, salvage and reset-password refuse a directory that a broker is
 // using.
 //
-// A command runs on the goroutine that calls cli.Run, and starts no goroutines.
+// A command runs on the goroutine that calls cli.Run, and leaves no goroutines behind. Names
+// and bodies are other people's text, and go through stdio.Visible.
 package datadir

@@ -3,7 +3,6 @@ package datadir
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -93,12 +92,10 @@ func (d *dumping) run(ctx context.Context, in *inspect.Inspection, w io.Writer) 
 		}
 		printed++
 		if !d.asJSON {
-			_, err := d.out.WriteString(l.text() + "\n")
+			_, err := d.out.WriteString(stdio.Visible(l.text()) + "\n")
 			return err
 		}
-		enc := json.NewEncoder(d.out)
-		enc.SetEscapeHTML(false)
-		return enc.Encode(l)
+		return stdio.JSONEncoder(d.out).Encode(l)
 	})
 	if ferr := d.out.Flush(); err == nil {
 		err = ferr

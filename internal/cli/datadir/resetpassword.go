@@ -54,7 +54,7 @@ configuration still takes precedence for its users.`,
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "user %s has a new password\n", user)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "user %s has a new password\n", stdio.Visible(user))
 			return err
 		},
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/warrenmq/warren/internal/cli/command"
+	"github.com/warrenmq/warren/internal/cli/stdio"
 	"github.com/warrenmq/warren/internal/seglog"
 	"github.com/warrenmq/warren/internal/vfs"
 )
@@ -39,9 +40,9 @@ Stop the broker that uses the directory first.`,
 			case err != nil:
 				return fmt.Errorf("data directory %s: %w", dir, err)
 			case from == to:
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s already has format %d, the newest that this version writes: nothing changed\n", dir, to)
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s already has format %d, the newest that this version writes: nothing changed\n", stdio.Visible(dir), to)
 			default:
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s now has format %d instead of %d: older versions may no longer be able to open it\n", dir, to, from)
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s now has format %d instead of %d: older versions may no longer be able to open it\n", stdio.Visible(dir), to, from)
 			}
 			return err
 		},
