@@ -32,12 +32,20 @@ const (
 	maxPieces = 32
 	// maxPieceBytes is the largest piece. Object stores accept 5 GB.
 	maxPieceBytes = 1 << 30
+	// tries is how often a backup or a restore begins if pieces are removed while it works.
+	tries = 3
 )
 
 // Create makes a backup of a data directory. A broker may be using the directory, but it removes no
 // files until Create returns, except for old parts of streams.
+//
+// If the repository has lost pieces of the last backup, Create stores these files again. The error is
+// vfs.ErrLocked if another process is writing to the repository.
 func (r *Repository) Create(ctx context.Context, source vfs.FS, dir string) (b *Backup, err error) {
 	if _, err := seglog.ReadSnapshot(source, dir); err != nil { // check this before anything is created in the directory
+		return nil, err
+	}
+	if err := r.vault.Lock(ctx); err != nil {
 		return nil, err
 	}
 	held, err := await(ctx, source, dir)
@@ -45,17 +53,26 @@ func (r *Repository) Create(ctx context.Context, source vfs.FS, dir string) (b *
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, held.Release()) }()
-	c := &copying{r: r, ctx: ctx, source: source, dir: dir, backup: &Backup{Version: version, Taken: time.Now().UTC()}}
-	if err := c.run(); err != nil {
+	for try := 1; ; try++ {
+		c := &copying{r: r, ctx: ctx, source: source, dir: dir, backup: &Backup{Version: version, Taken: time.Now().UTC()}}
+		err := c.run()
 		if !held.Whole() {
 			return nil, ErrRestarted
 		}
-		return nil, err
+		if err != nil {
+			return nil, err
+		}
+		// The lock does not keep a store's expiry rule, or an older warren, from removing pieces.
+		lost, err := r.missing(ctx, c.backup)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(lost) == 0:
+			return c.backup, r.add(ctx, c.backup)
+		case try == tries:
+			return nil, fmt.Errorf("something removes pieces from %s while the backup is written, such as %s", r.vault, lost[0].Stored)
+		}
 	}
-	if !held.Whole() {
-		return nil, ErrRestarted
-	}
-	return c.backup, r.add(ctx, c.backup)
 }
 
 // await waits until the broker is not removing files.
@@ -136,26 +153,35 @@ func (c *copying) known() (err error) {
 	}
 	c.logs, c.segments = map[string]Log{}, map[string]Segment{}
 	newest, err := c.r.newest(c.ctx)
+	if errors.Is(err, ErrDamaged) {
+		return nil // everything is stored again
+	}
 	if newest == nil || err != nil {
 		return err
 	}
+	// The order of backups must not depend on a clock that was set back, or Prune would remove the new one.
+	if next := newest.Taken.Add(time.Millisecond); c.backup.Taken.Before(next) {
+		c.backup.Taken = next
+	}
+	for _, p := range newest.missingIn(c.stored) {
+		c.backup.Missed = append(c.backup.Missed, p.Stored)
+	}
 	for _, l := range newest.Logs {
-		c.logs[l.Stored] = l
+		if c.whole(l.Pieces) {
+			c.logs[l.Stored] = l
+		}
 	}
 	for _, s := range newest.Segments {
-		c.segments[s.Name] = s
+		if c.whole(s.Pieces) {
+			c.segments[s.Name] = s
+		}
 	}
 	return nil
 }
 
-// whole checks that the repository still has what an earlier backup stored.
-func (c *copying) whole(pieces []Piece) error {
-	for _, p := range pieces {
-		if size, ok := c.stored[p.Stored]; !ok || size < p.Bytes {
-			return fmt.Errorf("the repository is damaged: %s has %d bytes instead of %d", p.Stored, size, p.Bytes)
-		}
-	}
-	return nil
+// whole reports whether the repository still has what an earlier backup stored.
+func (c *copying) whole(pieces []Piece) bool {
+	return !slices.ContainsFunc(pieces, func(p Piece) bool { return !p.in(c.stored) })
 }
 
 func size(pieces []Piece) (bytes int64) {
@@ -180,9 +206,6 @@ func first(pieces []Piece, bytes int64) (list []Piece) {
 // copyLog stores the new part of a log file.
 func (c *copying) copyLog(log *seglog.Snapshot, i int, f seglog.SnapshotFile) (l Log, err error) {
 	have := c.logs[identity(f)]
-	if err := c.whole(have.Pieces); err != nil {
-		return l, err
-	}
 	begun := int64(-1)
 	end, err := log.Copy(i, have.End, func(_ []byte, at int64) error {
 		if begun < 0 {
@@ -226,7 +249,11 @@ func (c *copying) put(name, stored string, from, to int64) error {
 		return errors.Join(err, fmt.Errorf("%s has become shorter", name))
 	}
 	c.backup.AddedBytes += to - from
-	return c.r.vault.Put(c.ctx, filesDir+"/"+stored, io.NewSectionReader(f, from, to-from), to-from)
+	err = c.r.vault.Put(c.ctx, filesDir+"/"+stored, io.NewSectionReader(f, from, to-from), to-from)
+	if errors.Is(err, fs.ErrNotExist) { // to callers, that would mean that a stream has dropped the file
+		return fmt.Errorf("the repository is gone: %v", err)
+	}
+	return err
 }
 
 // copyStreams copies the files of all streams.
@@ -286,9 +313,6 @@ func (c *copying) copySegment(name string) (s Segment, err error) {
 	}
 	defer f.Close() // read only
 	have := c.segments[name]
-	if err := c.whole(have.Pieces); err != nil {
-		return s, err
-	}
 	s = Segment{Name: name, Pieces: have.Pieces}
 	last, grown, err := streamlog.LastChunk(f, have.Last)
 	if err != nil {

@@ -5,10 +5,11 @@
 // of it is a state in which the broker once was. A backup contains everything that was confirmed before
 // Create was called.
 //
-// A repository is a Vault with two folders:
+// A repository is a Vault with these folders:
 //
 //	files/     pieces of files, each stored once for all backups that have it
 //	backups/   a JSON file for each backup, which is written last
+//	locks/     only in an object store; see package s3
 //
 // Log files and the segments of streams only grow, so the next backup stores their new part as another
 // piece. All other files are one piece. Their names include a hash of their contents, except for blobs,
@@ -18,5 +19,6 @@
 // The files of streams are copied before the log. So the log has all their messages, and also those that
 // were written to the files later.
 //
-// Only one process at a time may write to a repository. Only one goroutine may use a Repository.
+// Create and Prune lock the repository, so that nobody removes pieces of a backup that is being written.
+// Readers take no lock. Only one goroutine may use a Repository.
 package backup

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -34,12 +36,20 @@ type Backup struct {
 	Damage []string `json:"damage,omitempty"`
 	// AddedBytes is the number of bytes that this backup has added to the repository.
 	AddedBytes int64 `json:"added_bytes"`
+	// Missed are the pieces of the backup before that the repository had lost. Only Create sets it.
+	Missed []string `json:"-"`
 }
 
 // Piece is a part of a file. The file consists of the first Bytes bytes of each of its pieces.
 type Piece struct {
 	Stored string `json:"stored"`
 	Bytes  int64  `json:"bytes"`
+}
+
+// in reports whether the piece is among objects of these sizes.
+func (p Piece) in(stored map[string]int64) bool {
+	size, ok := stored[p.Stored]
+	return ok && size >= p.Bytes
 }
 
 // Log is a log file, or its beginning.
@@ -106,40 +116,43 @@ func OpenRead(fsys vfs.FS, dir string) (*Repository, error) {
 // Close ends the use of the repository, and unlocks it.
 func (r *Repository) Close() error { return r.vault.Close() }
 
-// List returns all backups, oldest first.
-func (r *Repository) List(ctx context.Context) ([]*Backup, error) {
-	names, err := r.vault.List(ctx, backupsDir)
+// names returns the names of the backups, which are times, oldest first.
+func (r *Repository) names(ctx context.Context) ([]string, error) {
+	objects, err := r.vault.List(ctx, backupsDir)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(objects)), func(name string) bool {
+		taken, ok := strings.CutSuffix(name, ".json")
+		_, err := time.Parse(timeFormat, taken)
+		return !ok || err != nil
+	}), err
+}
+
+// List returns all backups, oldest first. If the error is ErrDamaged, it names those that cannot be
+// read, and List returns the others.
+func (r *Repository) List(ctx context.Context) (all []*Backup, damaged error) {
+	names, err := r.names(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var all []*Backup
-	for name := range names {
-		if !strings.HasSuffix(name, ".json") {
-			continue
-		}
-		b, err := r.read(ctx, name)
-		if err != nil {
+	for _, name := range names {
+		switch b, err := r.read(ctx, name); {
+		case err == nil:
+			all = append(all, b)
+		case errors.Is(err, ErrDamaged):
+			damaged = errors.Join(damaged, err)
+		case !errors.Is(err, fs.ErrNotExist): // else a writer has just removed it
 			return nil, err
 		}
-		all = append(all, b)
 	}
-	slices.SortFunc(all, func(a, b *Backup) int { return a.Taken.Compare(b.Taken) })
-	return all, nil
+	return all, damaged
 }
 
 // newest returns the newest backup, nil if there is none.
 func (r *Repository) newest(ctx context.Context) (*Backup, error) {
-	names, err := r.vault.List(ctx, backupsDir)
-	last := ""
-	for name := range names {
-		if strings.HasSuffix(name, ".json") {
-			last = max(last, name) // the names are times
-		}
-	}
-	if last == "" || err != nil {
+	names, err := r.names(ctx)
+	if len(names) == 0 || err != nil {
 		return nil, err
 	}
-	return r.read(ctx, last)
+	return r.read(ctx, names[len(names)-1])
 }
 
 func (r *Repository) read(ctx context.Context, name string) (*Backup, error) {
@@ -152,22 +165,60 @@ func (r *Repository) read(ctx context.Context, name string) (*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
+	return parse(name, data)
+}
+
+// parse reads the file that describes a backup.
+func parse(name string, data []byte) (*Backup, error) {
 	b := &Backup{}
-	if err := json.Unmarshal(data, b); err != nil {
-		return nil, fmt.Errorf("%s is damaged: %w", name, err)
-	}
+	err := json.Unmarshal(data, b)
 	if b.Version > version {
 		return nil, fmt.Errorf("%s has version %d and was written by a newer warren: use that version", name, b.Version)
-	}
-	if _, err := seglog.ParseSnapshot([]byte(b.Manifest)); err != nil {
-		return nil, fmt.Errorf("%s is damaged: %w", name, err)
 	}
 	for i := range b.Logs {
 		if l := &b.Logs[i]; b.Version == 1 {
 			l.Pieces = []Piece{{Stored: l.Stored, Bytes: l.End.Bytes}}
 		}
 	}
+	if err == nil {
+		err = b.check()
+	}
+	if err == nil && b.name() != backupsDir+"/"+name { // the names give the order of backups
+		err = fmt.Errorf("it describes %s", b.name())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s: %v", ErrDamaged, name, err)
+	}
 	return b, nil
+}
+
+// check returns an error if a restore could not follow the description, or would leave its directory.
+func (b *Backup) check() error {
+	if _, err := seglog.ParseSnapshot([]byte(b.Manifest)); err != nil {
+		return err
+	}
+	if len(b.Logs) == 0 {
+		return errors.New("it has no log")
+	}
+	var names []string
+	for _, l := range b.Logs {
+		names = append(names, l.Stored)
+	}
+	for _, s := range b.Segments {
+		names = append(names, s.Name)
+	}
+	for _, f := range b.Files {
+		names = append(names, f.Name)
+	}
+	negative := false
+	b.eachPiece(func(p Piece) { names, negative = append(names, p.Stored), negative || p.Bytes < 0 })
+	if i := slices.IndexFunc(names, func(name string) bool { return !filepath.IsLocal(name) }); i >= 0 {
+		return fmt.Errorf("%q is no name of a file in it", names[i])
+	}
+	if negative {
+		return errors.New("a piece has a negative size")
+	}
+	return nil
 }
 
 func (b *Backup) name() string { return backupsDir + "/" + b.Taken.Format(timeFormat) + ".json" }
@@ -198,19 +249,48 @@ func (b *Backup) eachPiece(f func(Piece)) {
 	}
 }
 
-// Prune removes all backups except the newest ones. keep is their number, but at least one backup
-// stays. It also removes the pieces that no backup needs.
+// missingIn returns the pieces of the backup that are not among objects of these sizes, or too short.
+func (b *Backup) missingIn(stored map[string]int64) (lost []Piece) {
+	b.eachPiece(func(p Piece) {
+		if !p.in(stored) {
+			lost = append(lost, p)
+		}
+	})
+	return lost
+}
+
+// missing returns the pieces of a backup that the repository does not have now.
+func (r *Repository) missing(ctx context.Context, b *Backup) ([]Piece, error) {
+	stored, err := r.vault.List(ctx, filesDir)
+	if err != nil {
+		return nil, err
+	}
+	return b.missingIn(stored), nil
+}
+
+// Prune removes all backups except the newest ones that can be read. keep is their number, but at
+// least one backup stays. It also removes the pieces that these do not need. The error is
+// vfs.ErrLocked if another process is writing to the repository.
 func (r *Repository) Prune(ctx context.Context, keep int) (removed int, err error) {
+	if err := r.vault.Lock(ctx); err != nil {
+		return 0, err
+	}
 	all, err := r.List(ctx)
+	if len(all) == 0 && err != nil {
+		return 0, err
+	}
+	all = all[max(len(all)-max(keep, 1), 0):]
+	names, err := r.names(ctx)
 	if err != nil {
 		return 0, err
 	}
-	for len(all) > max(keep, 1) {
-		if err := r.vault.Remove(ctx, all[0].name()); err != nil {
-			return removed, err
+	for _, name := range names {
+		if name = backupsDir + "/" + name; len(all) > 0 && name < all[0].name() {
+			if err := r.vault.Remove(ctx, name); err != nil {
+				return removed, err
+			}
+			removed++
 		}
-		all = all[1:]
-		removed++
 	}
 	used := map[string]bool{}
 	for _, b := range all {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/warrenmq/warren/internal/inspect"
 	"github.com/warrenmq/warren/internal/seglog"
-	"github.com/warrenmq/warren/internal/store"
 	"github.com/warrenmq/warren/internal/streamlog"
 	"github.com/warrenmq/warren/internal/vfs"
 )
@@ -21,20 +21,32 @@ var (
 	// ErrGap says that the requested time is between two backups, and that parts of the log between them
 	// were removed before the second backup was made.
 	ErrGap = errors.New("the log between the two backups is not complete")
-	// ErrDamaged says that pieces in the repository are missing or too short.
+	// ErrDamaged says that pieces in the repository are missing or too short, or that the description of
+	// a backup cannot be read.
 	ErrDamaged = errors.New("the backup is damaged")
 )
 
 // Restore creates a data directory in the state that it had at a given time, which may be between two
-// backups. The zero time means the newest backup. dir must be missing or empty.
+// backups. The zero time means the newest backup. dir must be missing, empty, or what an interrupted
+// restore has left.
 //
 // Restore reads and verifies all restored data and returns the result, which the caller must close. The
 // result reports damage if the time is between two backups and messages from that time were consumed
 // and removed before the second backup was made.
 func (r *Repository) Restore(ctx context.Context, target vfs.FS, dir string, at time.Time) (*inspect.Inspection, error) {
-	if names, err := target.List(dir); err == nil && len(names) > 0 {
-		return nil, fmt.Errorf("%s: %w", dir, store.ErrNotEmpty)
+	if _, err := leftOver(target, dir); err != nil {
+		return nil, err
 	}
+	for try := 1; ; try++ {
+		in, err := r.restore(ctx, target, dir, at)
+		// A writer may have added a backup and removed the one that was being read.
+		if try == tries || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrDamaged) {
+			return in, err
+		}
+	}
+}
+
+func (r *Repository) restore(ctx context.Context, target vfs.FS, dir string, at time.Time) (*inspect.Inspection, error) {
 	base, next, err := r.choose(ctx, at)
 	if err != nil {
 		return nil, err
@@ -46,7 +58,14 @@ func (r *Repository) Restore(ctx context.Context, target vfs.FS, dir string, at 
 			return nil, err
 		}
 	}
-	part := &incomplete{FS: target, dir: dir}
+	if err := r.whole(ctx, whole); err != nil {
+		return nil, err
+	}
+	part, err := begin(target, dir)
+	if err != nil {
+		return nil, err
+	}
+	defer part.unlock()
 	if err := r.fill(ctx, part, dir, whole); err != nil {
 		return nil, err
 	}
@@ -154,15 +173,17 @@ func mergeFiles(files, later []File) []File {
 // choose returns the last backup that is not later than the given time. If the time is between two
 // backups, it also returns the later one.
 func (r *Repository) choose(ctx context.Context, at time.Time) (base, next *Backup, err error) {
-	all, err := r.List(ctx)
-	if err != nil {
+	if at.IsZero() {
+		if base, err = r.newest(ctx); base != nil || err != nil {
+			return base, nil, err
+		}
+	}
+	all, err := r.List(ctx) // those that cannot be read leave a gap, at worst
+	if len(all) == 0 && err != nil {
 		return nil, nil, err
 	}
 	if len(all) == 0 {
 		return nil, nil, fmt.Errorf("%w: the repository is empty", ErrNone)
-	}
-	if at.IsZero() {
-		return all[len(all)-1], nil, nil
 	}
 	for _, b := range all {
 		if b.Time.After(at) {
@@ -182,12 +203,6 @@ func (r *Repository) choose(ctx context.Context, at time.Time) (base, next *Back
 
 // fill writes a data directory.
 func (r *Repository) fill(ctx context.Context, target vfs.FS, dir string, b *Backup) error {
-	if err := r.whole(ctx, b); err != nil {
-		return err
-	}
-	if err := target.MkdirAll(dir); err != nil {
-		return err
-	}
 	for _, l := range b.Logs {
 		name, _, _ := strings.Cut(l.Stored, ".")
 		if err := r.join(ctx, target, filepath.Join(dir, name), l.Pieces); err != nil {
@@ -250,7 +265,7 @@ func (j *joined) Read(b []byte) (int, error) {
 	}
 	n, err := j.from.Read(b[:min(int64(len(b)), j.left)])
 	j.left -= int64(n)
-	if errors.Is(err, io.EOF) {
+	if err == io.EOF { // see writeFile
 		err = nil
 		if j.left > 0 {
 			err = fmt.Errorf("%w: a piece ends %d bytes too early", ErrDamaged, j.left)
@@ -267,15 +282,10 @@ func (j *joined) close() {
 }
 
 // whole checks whether the repository has everything that the data directory needs.
-func (r *Repository) whole(ctx context.Context, b *Backup) (err error) {
-	stored, err := r.vault.List(ctx, filesDir)
-	if err != nil {
-		return err
+func (r *Repository) whole(ctx context.Context, b *Backup) error {
+	lost, err := r.missing(ctx, b)
+	if len(lost) > 0 {
+		return fmt.Errorf("%w, and nothing was restored: %s of %s is missing or has less than %d bytes; --list shows other backups", ErrDamaged, lost[0].Stored, r.vault, lost[0].Bytes)
 	}
-	b.eachPiece(func(p Piece) {
-		if size, ok := stored[p.Stored]; err == nil && (!ok || size < p.Bytes) {
-			err = fmt.Errorf("%w, and nothing was restored: %s of %s has %d bytes instead of %d; --list shows other backups", ErrDamaged, p.Stored, r.vault, size, p.Bytes)
-		}
-	})
 	return err
 }

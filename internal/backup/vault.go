@@ -3,7 +3,9 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 	"strings"
 
@@ -13,10 +15,14 @@ import (
 // Vault stores the objects of a repository. Their names have the form folder/name. An object does not
 // change once it is stored.
 type Vault interface {
+	// Lock keeps other writers out until Close. It returns vfs.ErrLocked if there is one, and does
+	// nothing if the vault has the lock already. Put and Remove need it.
+	Lock(ctx context.Context) error
 	// Put stores the size bytes of r. When it returns without an error, the object is durable.
-	// After an error, the object does not exist.
+	// After an error, it is complete or does not exist.
 	Put(ctx context.Context, name string, r io.ReadSeeker, size int64) error
-	// Get returns the contents of an object, from the beginning.
+	// Get returns the contents of an object, from the beginning. The error is fs.ErrNotExist if there
+	// is none.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
 	// List returns the objects of a folder with their sizes in bytes.
 	List(ctx context.Context, folder string) (map[string]int64, error)
@@ -41,6 +47,14 @@ func (d *directory) path(name string) string { return filepath.Join(d.dir, filep
 
 // unfinished ends the names of files that are being written.
 const unfinished = ".new"
+
+// Lock implements Vault. Open has taken the lock.
+func (d *directory) Lock(context.Context) error {
+	if d.lock == nil {
+		return fmt.Errorf("%s was opened only for reading", d.dir)
+	}
+	return nil
+}
 
 // Put implements Vault.
 func (d *directory) Put(ctx context.Context, name string, r io.ReadSeeker, _ int64) error {
@@ -81,7 +95,9 @@ func (d *directory) List(_ context.Context, folder string) (map[string]int64, er
 		} else if !strings.HasSuffix(name, unfinished) {
 			all[name], err = d.fs.Stat(d.path(folder + "/" + name))
 		}
-		if err != nil {
+		if errors.Is(err, fs.ErrNotExist) { // a writer has just removed it
+			delete(all, name)
+		} else if err != nil {
 			return nil, err
 		}
 	}
@@ -114,7 +130,7 @@ func writeFile(ctx context.Context, fsys vfs.FS, name string, from io.Reader) er
 			err = ctx.Err()
 		}
 	}
-	if errors.Is(err, io.EOF) {
+	if err == io.EOF { // not errors.Is: the error of a cut connection may wrap it
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())

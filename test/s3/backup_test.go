@@ -4,15 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/johannesboyne/gofakes3"
-	"github.com/johannesboyne/gofakes3/backend/s3mem"
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/broker"
@@ -69,12 +66,7 @@ func (r *reading) Close() error {
 
 // TestBackup backs up twice to a store, loses the data directory, and restores it from there.
 func TestBackup(t *testing.T) {
-	backend := s3mem.New()
-	must(t, backend.CreateBucket("backups"))
-	server := httptest.NewServer(gofakes3.New(backend).Server())
-	defer server.Close()
-	vault, err := s3.Open(s3.Config{URL: "s3://backups/site/warren", Endpoint: server.URL, AccessKey: "key", SecretKey: "secret"})
-	must(t, err)
+	vault := newStore(t).vault(s3.Config{})
 	repository := backup.New(&oneReader{Vault: vault, t: t})
 	defer repository.Close()
 
@@ -132,8 +124,9 @@ func TestBackup(t *testing.T) {
 }
 
 func TestAddresses(t *testing.T) {
+	newStore(t)
 	for _, address := range []string{"s3://", "s3:///prefix", "http://x/y", "s3://user:secret@bucket"} {
-		if _, err := s3.Open(s3.Config{URL: address}); err == nil {
+		if _, err := s3.Open(t.Context(), s3.Config{URL: address}); err == nil {
 			t.Errorf("%s is accepted", address)
 		}
 	}

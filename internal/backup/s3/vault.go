@@ -1,66 +1,79 @@
-// Package s3 keeps a repository of backups in an object store that speaks Amazon's protocol S3. Each
-// object of the repository is one object there.
-//
-// The store has no locks, so nothing prevents two processes from writing to a repository at the same time.
-// They do not damage each other's backups, but one of them may remove pieces that the other has just
-// written. Any goroutine may use a vault.
 package s3
 
 import (
+	"cmp"
 	"context"
+	"crypto/md5"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net/url"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	"github.com/aws/aws-sdk-go-v2/config"
 	client "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/warrenmq/warren/internal/backup"
+	"github.com/warrenmq/warren/internal/clock"
 )
 
-// Config says where a repository is, and how to log in there.
+// Config says where a repository is.
 type Config struct {
 	URL string // s3://BUCKET/PREFIX
-	// Endpoint is the URL of the store, "" for Amazon's.
-	Endpoint string
-	Region   string // "" for us-east-1, which most other stores accept
-	// AccessKey, SecretKey and SessionToken are the credentials. The token may be empty.
-	AccessKey, SecretKey, SessionToken string
+	// Timeout is how long a request may wait without a byte moving; 0 means DefaultTimeout.
+	Timeout time.Duration
+	Clock   clock.Clock // for the lock; nil: the machine's
 }
+
+// DefaultTimeout is the usual Config.Timeout.
+const DefaultTimeout = time.Minute
 
 // IsURL reports whether a repository's address means an object store.
 func IsURL(address string) bool { return strings.HasPrefix(address, "s3://") }
 
-// Open returns the vault at an address. It sends no request.
-func Open(c Config) (backup.Vault, error) {
+// Open returns the vault at an address. It gets the credentials, and sends no request to the store.
+func Open(ctx context.Context, c Config) (backup.Vault, error) {
 	u, err := url.Parse(c.URL)
 	if err != nil || u.Scheme != "s3" || u.Host == "" || u.RawQuery != "" || u.User != nil {
 		return nil, fmt.Errorf("%q is not an address of the form s3://BUCKET/PREFIX", c.URL)
 	}
-	if c.Region == "" {
-		c.Region = "us-east-1"
+	timeout := cmp.Or(c.Timeout, DefaultTimeout)
+	settings, err := config.LoadDefaultConfig(ctx,
+		config.WithDefaultRegion("us-east-1"), // which most other stores accept
+		config.WithHTTPClient(awshttp.NewBuildableClient().WithReadTimeout(timeout)))
+	if err != nil {
+		return nil, fmt.Errorf("the settings for %s: %w", c.URL, err)
 	}
-	o := client.Options{
-		Region: c.Region,
-		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
-			return aws.Credentials{AccessKeyID: c.AccessKey, SecretAccessKey: c.SecretKey, SessionToken: c.SessionToken}, nil
-		}),
-		// Other stores do not know the checksums that newer versions of the client add.
-		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
-		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
+	if _, err := settings.Credentials.Retrieve(ctx); err != nil {
+		return nil, fmt.Errorf("to use %s, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or give the machine a role: %w", c.URL, err)
 	}
-	if c.Endpoint != "" {
-		o.BaseEndpoint, o.UsePathStyle = &c.Endpoint, true
+	v := &vault{bucket: u.Host, prefix: strings.Trim(u.Path, "/"), address: c.URL, clock: c.Clock}
+	if v.clock == nil {
+		v.clock = clock.Machine{}
 	}
-	return &vault{client: client.New(o), bucket: u.Host, prefix: strings.Trim(u.Path, "/"), address: c.URL}, nil
+	v.client = client.NewFromConfig(settings, func(o *client.Options) {
+		o.UsePathStyle = o.BaseEndpoint != nil // other stores seldom have a host name for each bucket
+		// They also do not know the checksums that newer versions of the client add; see put.
+		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
+		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
+		if c, ok := o.HTTPClient.(*awshttp.BuildableClient); ok { // it has the certificates of AWS_CA_BUNDLE by now
+			o.HTTPClient = withTimeout(c, timeout)
+		}
+	})
+	return v, nil
 }
 
 // vault implements backup.Vault.
 type vault struct {
 	client                  *client.Client
 	bucket, prefix, address string
+	clock                   clock.Clock
+	lease                   *lease // nil while the vault is only read
 }
 
 func (v *vault) key(name string) *string {
@@ -71,9 +84,6 @@ func (v *vault) key(name string) *string {
 // String implements backup.Vault.
 func (v *vault) String() string { return v.address }
 
-// Close implements backup.Vault.
-func (v *vault) Close() error { return nil }
-
 func (v *vault) failed(what, name string, err error) error {
 	if err == nil {
 		return nil
@@ -83,22 +93,44 @@ func (v *vault) failed(what, name string, err error) error {
 
 // Put implements backup.Vault.
 func (v *vault) Put(ctx context.Context, name string, r io.ReadSeeker, size int64) error {
-	_, err := v.client.PutObject(ctx, &client.PutObjectInput{Bucket: &v.bucket, Key: v.key(name), Body: r, ContentLength: &size})
-	return v.failed("write", name, err)
+	if err := v.mayWrite(); err != nil {
+		return err
+	}
+	if err := v.put(ctx, name, r, size); err != nil {
+		return err
+	}
+	return v.mayWrite() // else another writer may have removed what the object refers to
 }
 
-// Get implements backup.Vault.
-func (v *vault) Get(ctx context.Context, name string) (io.ReadCloser, error) {
-	out, err := v.client.GetObject(ctx, &client.GetObjectInput{Bucket: &v.bucket, Key: v.key(name)})
-	if err != nil {
-		return nil, v.failed("read", name, err)
+// put sends Content-MD5, the one checksum that every store knows. The store refuses an object that
+// was damaged on the way, and a bucket with Object Lock takes none without a checksum.
+func (v *vault) put(ctx context.Context, name string, r io.ReadSeeker, size int64) error {
+	sum := md5.New()
+	_, err := io.Copy(sum, r)
+	if err == nil {
+		_, err = r.Seek(0, io.SeekStart)
 	}
-	return out.Body, nil
+	if err == nil {
+		_, err = v.client.PutObject(ctx, &client.PutObjectInput{Bucket: &v.bucket, Key: v.key(name), Body: r, ContentLength: &size,
+			ContentMD5: aws.String(base64.StdEncoding.EncodeToString(sum.Sum(nil)))})
+	}
+	return v.failed("write", name, err)
 }
 
 // List implements backup.Vault.
 func (v *vault) List(ctx context.Context, folder string) (map[string]int64, error) {
-	all := map[string]int64{}
+	objects, err := v.objects(ctx, folder)
+	sizes := make(map[string]int64, len(objects))
+	for name, o := range objects {
+		sizes[name] = aws.ToInt64(o.Size)
+	}
+	return sizes, err
+}
+
+// objects returns the objects of a folder by name. It leaves out those in deeper folders, which may
+// be another repository's.
+func (v *vault) objects(ctx context.Context, folder string) (map[string]types.Object, error) {
+	all := map[string]types.Object{}
 	prefix := *v.key(folder) + "/"
 	pages := client.NewListObjectsV2Paginator(v.client, &client.ListObjectsV2Input{Bucket: &v.bucket, Prefix: &prefix})
 	for pages.HasMorePages() {
@@ -107,7 +139,9 @@ func (v *vault) List(ctx context.Context, folder string) (map[string]int64, erro
 			return nil, v.failed("list", folder, err)
 		}
 		for _, o := range page.Contents {
-			all[strings.TrimPrefix(aws.ToString(o.Key), prefix)] = aws.ToInt64(o.Size)
+			if name := strings.TrimPrefix(aws.ToString(o.Key), prefix); name != "" && !strings.Contains(name, "/") {
+				all[name] = o
+			}
 		}
 	}
 	return all, nil
@@ -115,6 +149,15 @@ func (v *vault) List(ctx context.Context, folder string) (map[string]int64, erro
 
 // Remove implements backup.Vault.
 func (v *vault) Remove(ctx context.Context, name string) error {
+	if err := v.mayWrite(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, removeWithin)
+	defer cancel()
+	return v.remove(ctx, name)
+}
+
+func (v *vault) remove(ctx context.Context, name string) error {
 	_, err := v.client.DeleteObject(ctx, &client.DeleteObjectInput{Bucket: &v.bucket, Key: v.key(name)})
 	return v.failed("remove", name, err)
 }
