@@ -56,6 +56,12 @@ func Prepare(extended bool, c *Copy) amqp.Publishing {
 	if !extended {
 		return m
 	}
+	m.Headers = cloned(m.Headers)
+	m.Headers[moveHeader] = moveOf(c) // also in place of a publisher's, which must not act with the mover's rights
+	return m
+}
+
+func moveOf(c *Copy) amqp.Table {
 	move := amqp.Table{}
 	if c.Seen != nil {
 		move["exchange"], move["routing-key"] = c.Seen.Exchange, c.Seen.Key
@@ -66,12 +72,10 @@ func Prepare(extended bool, c *Copy) amqp.Publishing {
 	if c.Delay > 0 {
 		move["delay"] = int64((c.Delay + time.Millisecond - 1) / time.Millisecond)
 	}
-	if ExactOf(m.Headers).Flags&flag(propHeaders) == 0 {
+	if ExactOf(c.Message.Headers).Flags&flag(propHeaders) == 0 {
 		move["no-headers"] = true
 	}
-	m.Headers = cloned(m.Headers)
-	m.Headers[moveHeader] = move // also in place of a publisher's, which must not act with the mover's rights
-	return m
+	return move
 }
 
 // Change is a set of differences between a Copy and what a broker makes of it.

@@ -22,6 +22,9 @@ func Returned(r *amqp.Return) Result {
 // except for the headers that a broker may remove.
 func Fits(r *amqp.Return, c *Copy) bool {
 	m, route := &c.Message, Route{r.Exchange, r.RoutingKey}
+	if move, has := r.Headers[moveHeader].(amqp.Table); has && !equalValues(move, moveOf(c)) && !equalValues(move, m.Headers[moveHeader]) {
+		return false
+	}
 	return r.MessageId == m.MessageId && (route == c.To || c.Seen != nil && route == *c.Seen) && bytes.Equal(r.Body, m.Body) &&
 		r.CorrelationId == m.CorrelationId && r.ContentType == m.ContentType && r.ContentEncoding == m.ContentEncoding &&
 		r.DeliveryMode == m.DeliveryMode && r.Priority == m.Priority && r.ReplyTo == m.ReplyTo && r.Expiration == m.Expiration &&

@@ -57,24 +57,23 @@ func takes(d *amqp.Delivery) int64 { return int64(len(d.Body)) + messageTakesByt
 func (s *source) open() error {
 	// No queue says what type it is, but it refuses the arguments that its type does not have.
 	var tries []amqp.Table
-	plain := cloned(s.Arguments)
-	_, chosen := plain[timeoutArgument]
-	if !chosen && Extended(s.Source) {
-		plain[timeoutArgument] = int64(0) // waiting for the target is no reason to take messages away
-	}
 	with := func(name string, value any) {
-		t := cloned(plain)
+		t := cloned(s.Arguments)
 		t[name] = value
 		tries = append(tries, t)
 	}
 	if s.Progress.resumes {
 		with(offsetHeader, s.Progress.offset)
 	}
-	if !chosen && !Extended(s.Source) && s.Progress.overdue { // not at first, because a classic queue logs an error
+	switch { // waiting for the target is no reason to take messages away
+	case s.Arguments[timeoutArgument] != nil || s.Arguments[offsetHeader] != nil:
+	case Extended(s.Source):
+		with(timeoutArgument, int64(0))
+	case s.Progress.overdue: // not at first, because RabbitMQ logs an error for a classic queue
 		with(timeoutArgument, longTimeoutMs)
 	}
 	var err error
-	for _, arguments := range append(tries, plain) {
+	for _, arguments := range append(tries, s.Arguments) {
 		if s.channel, err = s.Source.Channel(); err != nil || s.Poll {
 			break
 		}
