@@ -48,8 +48,18 @@ func (b *Broker) startShovels(c *Config) {
 	}
 	b.shovels = c.startShovels(shovel.Host{
 		Catalog: b.engine.Catalog, Remove: remove, Dial: b.Dial, User: user, Password: password, Hold: b.engine.HoldForShovels,
-		Node: nodeName(), Logger: b.logger, Now: now.Now,
+		ActAs: auth.ActAs, InMemory: c.Dir == "", HasClient: b.hasClient, Node: nodeName(), Logger: b.logger, Now: now.Now,
 	})
+}
+
+// hasClient reports whether a client of this broker has a property with this text.
+func (b *Broker) hasClient(property, text string) bool {
+	for _, c := range b.engine.Connections() {
+		if v, _ := c.Status().Properties.Get(property); v == text {
+			return true
+		}
+	}
+	return false
 }
 
 // removeShovel deletes a shovel that has finished.

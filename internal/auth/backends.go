@@ -5,6 +5,7 @@ import (
 	"crypto/subtle"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/warrenmq/warren/internal/rights"
@@ -69,6 +70,22 @@ func (u *Users) Admit(password string, who Identity) {
 	u.admitted = func(given string) (Identity, bool) {
 		return who, subtle.ConstantTimeCompare([]byte(given), []byte(password)) == 1
 	}
+}
+
+// ActAs is for those whom Admit lets in: with this prefix before the name of a user, they get that user's
+// rights instead of their own.
+const ActAs = "as:"
+
+func (u *Users) actAs(from From, admitted Identity, name string) (Identity, *Refusal) {
+	name, other := strings.CutPrefix(name, ActAs)
+	if !other {
+		return admitted, nil
+	}
+	who, _, err := u.ask(from, Attempt{Name: name, NoPassword: true, Peer: from.peer()}, func(Backend) bool { return true })
+	if err != nil {
+		return Identity{}, &Refusal{Reason: oneLine(err)}
+	}
+	return who, nil
 }
 
 // Close closes the backends.

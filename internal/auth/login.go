@@ -54,7 +54,7 @@ type Refusal struct {
 func (u *Users) Login(from From, name, password string) (Identity, *Refusal) {
 	if u.admitted != nil {
 		if who, ok := u.admitted(password); ok {
-			return who, nil
+			return u.actAs(from, who, name)
 		}
 	}
 	count := &u.attempts[from.Protocol]

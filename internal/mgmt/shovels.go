@@ -43,12 +43,15 @@ func (r *request) listShovels() error {
 // shovel describes a shovel as RabbitMQ does.
 func (r *request) shovel(s *shovel.Status) object {
 	o := object{{"node", r.api.NodeName}, {"timestamp", s.Since.UTC().Format(time.DateTime)}, {"name", s.Name}, {"vhost", s.VHost}, {"type", "dynamic"}}
-	if s.State != shovel.Running {
-		o = append(o, member{"state", string(s.State)})
-		if s.Reason != "" {
-			o = append(o, member{"reason", s.Reason})
+	// RabbitMQ has none of these counts, and a reason only for a failure, so they are left out unless they say something.
+	for _, m := range []member{{"dropped_unroutable", s.Unroutable}, {"dropped_duplicates", s.Duplicates}, {"unconfirmed", s.Unconfirmed},
+		{"without_user_id", s.WithoutUserID}, {"reason", s.Reason}} {
+		if m.Value != int64(0) && m.Value != "" {
+			o = append(o, m)
 		}
-		return o
+	}
+	if s.State != shovel.Running {
+		return append(o, member{"state", string(s.State)})
 	}
 	count := func(n int64) any {
 		if n < 0 {
@@ -65,7 +68,7 @@ func (r *request) shovel(s *shovel.Status) object {
 		member{"dest_protocol", s.Spec.Target.Protocol}, member{"dest_uri", s.TargetURI})
 	for _, m := range []member{{"src_queue", s.Spec.Source.Queue}, {"src_exchange", s.Spec.Source.Exchange}, {"src_exchange_key", s.Spec.Source.Key},
 		{"dest_queue", s.Spec.Target.Queue}, {"dest_exchange", s.Spec.Target.Exchange}, {"dest_exchange_key", s.Spec.Target.Key}} {
-		if m.Value != "" {
+		if m.Value != "" || m.Key == "dest_exchange" && s.Spec.Target.HasExchange {
 			o = append(o, m)
 		}
 	}

@@ -2,7 +2,8 @@ package ctl
 
 func shovelVerbs() []Verb {
 	status := &list{columns: `name pending type state source=src_uri destination=dest_uri vhost termination_reason=reason destination_protocol=dest_protocol
-		source_protocol=src_protocol last_changed=timestamp source_queue=src_queue destination_queue=dest_queue remaining remaining_unacked forwarded`}
+		source_protocol=src_protocol last_changed=timestamp source_queue=src_queue destination_queue=dest_queue remaining remaining_unacked forwarded
+		dropped_unroutable dropped_duplicates`}
 	one := func(c *call) string { return path("shovels", "vhost", c.vhost, c.arg(0)) }
 	return []Verb{
 		{Name: "shovel_status", Short: "Show all shovels and what they are doing", run: func(c *call) error {

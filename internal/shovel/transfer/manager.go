@@ -53,6 +53,7 @@ func (m *Manager) Changed() {
 func (m *Manager) update(ctx context.Context) {
 	wanted := m.wanted()
 	var old []*worker
+	kept := map[catalog.Key]*privateQueue{}
 	m.mu.Lock()
 	for key, w := range m.workers {
 		if e, ok := wanted[key]; !ok || !reflect.DeepEqual(e.Value, w.entry.Value) || w.hasEnded() {
@@ -62,16 +63,19 @@ func (m *Manager) update(ctx context.Context) {
 	}
 	m.mu.Unlock()
 	for _, w := range old {
+		w.bequeaths.Store(sameSource(w.entry, wanted[w.entry.Key]))
 		w.end()
 	}
 	for _, w := range old { // a changed shovel must not run twice
 		<-w.ended
+		kept[w.entry.Key] = w.private
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for key, e := range wanted {
 		if m.workers[key] == nil {
 			w := newWorker(&m.host, e, m.cut)
+			w.private = kept[key]
 			m.workers[key] = w
 			m.ended.Go(func() {
 				w.run(ctx)
@@ -79,6 +83,13 @@ func (m *Manager) update(ctx context.Context) {
 			})
 		}
 	}
+}
+
+// sameSource reports whether two parameters are valid and take messages from the same place.
+func sameSource(a, b catalog.Entry) bool {
+	x, errA := specOf(a)
+	y, errB := specOf(b)
+	return errA == nil && errB == nil && reflect.DeepEqual(x.Source, y.Source)
 }
 
 // wanted returns the parameters of all shovels.

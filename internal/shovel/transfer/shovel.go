@@ -7,57 +7,42 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	fields "github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/mover"
 	"github.com/warrenmq/warren/internal/shovel"
 )
 
-// pipe declares what is missing on both brokers, and returns the Pipe between them.
-func (w *worker) pipe(source, target *amqp.Connection, from, to string) (*Pipe, error) {
-	queue, ready, err := w.sourceQueue(source)
-	if err != nil {
-		return nil, err
-	}
-	if q := w.spec.Target.Queue; q != "" {
-		if _, err := declare(target, q, &w.spec.Target); err != nil {
-			return nil, err
-		}
-	}
-	p := &Pipe{Queue: queue, Arguments: table(w.spec.ConsumerArgs), Window: w.window, Ack: w.spec.Ack, Most: -1, Hold: w.host.Hold, Progress: &w.progress,
-		Publishing: func(d *amqp.Delivery) Publishing { return w.publishing(d, from, to) }}
-	w.mu.Lock()
-	if !w.limited {
-		w.limited, w.limit = true, w.spec.DeleteAfter
-		if w.limit == shovel.QueueLength {
-			w.limit = int64(ready)
-		}
-	}
-	if w.limit >= 0 {
-		p.Most = max(w.limit-w.progress.Moved.Load(), 0)
-	}
-	w.mu.Unlock()
-	if p.Source, err = source.Channel(); err == nil {
-		p.Target, err = target.Channel()
-	}
-	return p, err
+// privateQueue is where the messages of a source exchange wait. It exists as long as its connection, so a shovel
+// keeps that through everything but its own end.
+type privateQueue struct {
+	*link
+	name string // "" until it is declared
 }
 
-// sourceQueue returns the queue to consume from, and how many messages it has. An exchange gets a queue that
-// exists as long as the connection.
-func (w *worker) sourceQueue(source *amqp.Connection) (queue string, ready int, err error) {
-	e := &w.spec.Source
-	if e.Exchange == "" {
-		ready, err = declare(source, e.Queue, e)
-		return e.Queue, ready, err
+// bind declares the queue unless it exists, and binds it.
+func (q *privateQueue) bind(e *shovel.End) error {
+	if q.name != "" {
+		if _, err := declare(q.Connection, q.name, &shovel.End{Predeclared: true}); notFound(err) {
+			q.name = "" // somebody has deleted it
+		}
 	}
-	ch, err := source.Channel()
+	ch, err := q.Channel()
 	if err != nil {
-		return "", 0, err
+		return err
 	}
 	defer ch.Close()
-	q, err := ch.QueueDeclare("", false, false, true, false, table(e.QueueArgs))
-	if err == nil {
-		err = ch.QueueBind(q.Name, e.Key, e.Exchange, false, nil)
+	if q.name == "" {
+		declared, err := ch.QueueDeclare("", false, false, true, false, table(e.QueueArgs))
+		if err != nil {
+			return err
+		}
+		q.name = declared.Name
 	}
-	return q.Name, 0, err
+	return ch.QueueBind(q.name, e.Key, e.Exchange, false, nil)
+}
+
+func notFound(err error) bool {
+	var said *amqp.Error
+	return errors.As(err, &said) && said.Code == amqp.NotFound
 }
 
 // declare creates a queue unless it exists with whatever arguments, and returns how many messages are ready.
@@ -74,29 +59,33 @@ func declare(conn *amqp.Connection, queue string, e *shovel.End) (ready int, err
 			q, err = ch.QueueDeclarePassive(queue, true, false, false, false, nil)
 		}
 		ch.Close() // after an error, it is closed already
-		if said := (*amqp.Error)(nil); e.Predeclared || !errors.As(err, &said) || said.Code != amqp.NotFound {
+		if e.Predeclared || !notFound(err) {
 			return q.Messages, err
 		}
 	}
 	return 0, err
 }
 
-// publishing returns a message as the target gets it.
-func (w *worker) publishing(d *amqp.Delivery, from, to string) Publishing {
-	e := &w.spec.Target
-	p := Publishing{Exchange: d.Exchange, Key: d.RoutingKey, Message: Copy(d)}
-	switch {
-	case e.Queue != "":
-		p.Exchange, p.Key, p.Mandatory = "", e.Queue, true
-	case e.Exchange != "":
-		p.Exchange = e.Exchange
+// copyOf returns a message as the target gets it.
+func (w *worker) copyOf(d *amqp.Delivery, from, to string) mover.Copy {
+	e, own := &w.spec.Target, mover.Route{Exchange: d.Exchange, Key: d.RoutingKey}
+	c := mover.Copy{To: own, Message: mover.Message(d)}
+	if e.HasExchange {
+		c.To.Exchange = e.Exchange
 	}
-	if e.Queue == "" && e.HasKey {
-		p.Key = e.Key
+	if e.HasKey {
+		c.To.Key = e.Key
 	}
-	m := &p.Message
-	if shovel.IsLocal(to) {
-		m.UserId = d.UserId // this broker accepts any from its own shovels
+	if e.Queue != "" {
+		c.To = mover.Route{Key: e.Queue}
+		if !w.spec.KeepRoute {
+			own = c.To
+		}
+		c.Seen = &own // in either case, so that a header CC takes the copy to no other queue
+	}
+	m := &c.Message
+	for _, f := range w.spec.Properties {
+		replace(m, f.Key, f.Value)
 	}
 	if m.Headers == nil && (w.spec.ForwardHeaders || w.spec.TimestampHeader) {
 		m.Headers = amqp.Table{}
@@ -107,10 +96,7 @@ func (w *worker) publishing(d *amqp.Delivery, from, to string) Publishing {
 	if w.spec.TimestampHeader {
 		m.Headers["x-shovelled-timestamp"] = w.host.Now().Unix()
 	}
-	for _, f := range w.spec.Properties {
-		replace(m, f.Key, f.Value)
-	}
-	return p
+	return c
 }
 
 func list(v any) []any {
@@ -131,52 +117,44 @@ func (w *worker) shovelled(from, to string) amqp.Table {
 	return t
 }
 
-// replace sets a property.
+// replace sets a property, to a value that shovel.Parse has checked.
 func replace(m *amqp.Publishing, key string, value any) {
 	text, _ := value.(string)
-	number := integer(value)
+	number, _ := value.(int64)
+	exact := mover.ExactOf(m.Headers)
+	var flag uint16 // makes the property present even if its value is empty or 0
 	switch key {
 	case "content_type":
-		m.ContentType = text
+		m.ContentType, flag = text, fields.FlagContentType
 	case "content_encoding":
-		m.ContentEncoding = text
+		m.ContentEncoding, flag = text, fields.FlagContentEncoding
 	case "headers":
-		if t, ok := value.(fields.Table); ok {
-			m.Headers = table(t)
-		}
+		m.Headers, exact.Fields = table(value.(fields.Table)), nil
 	case "delivery_mode":
 		m.DeliveryMode = uint8(number)
 	case "priority":
-		m.Priority = uint8(number)
+		m.Priority, flag = uint8(number), fields.FlagPriority
 	case "correlation_id":
-		m.CorrelationId = text
+		m.CorrelationId, flag = text, fields.FlagCorrelationID
 	case "reply_to":
-		m.ReplyTo = text
-	case "expiration":
+		m.ReplyTo, flag = text, fields.FlagReplyTo
+	case "expiration": // brokers refuse an empty one, so that stands for none; likewise the user-id
 		m.Expiration = text
 	case "message_id":
-		m.MessageId = text
+		m.MessageId, flag = text, fields.FlagMessageID
 	case "timestamp":
 		m.Timestamp = time.Unix(number, 0)
 	case "type":
-		m.Type = text
+		m.Type, flag = text, fields.FlagType
 	case "user_id":
 		m.UserId = text
 	case "app_id":
-		m.AppId = text
+		m.AppId, flag = text, fields.FlagAppID
+	case "cluster_id":
+		exact.ClusterID, flag = text, fields.FlagClusterID
 	}
-}
-
-func integer(v any) int64 {
-	switch n := v.(type) {
-	case int32:
-		return int64(n)
-	case int64:
-		return n
-	case float64:
-		return int64(n)
-	}
-	return 0
+	exact.Flags |= flag
+	exact.Put(m)
 }
 
 // table converts arguments from a parameter to the client's types.
