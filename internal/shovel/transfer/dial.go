@@ -3,7 +3,6 @@ package transfer
 import (
 	"context"
 	"fmt"
-	"maps"
 	"net"
 	"time"
 
@@ -37,18 +36,4 @@ func Config(ctx context.Context, url, name string) (amqp.Config, error) {
 		}
 	}
 	return c, nil
-}
-
-// Copy returns a message that can be published again. It keeps its body and its properties, except for the
-// user-id, because a broker accepts only that of the publisher.
-func Copy(d *amqp.Delivery) amqp.Publishing {
-	headers := maps.Clone(d.Headers)
-	for _, ofQueue := range []string{"x-delivery-count", "x-acquired-count"} { // a quorum queue adds these to its deliveries
-		delete(headers, ofQueue)
-	}
-	return amqp.Publishing{
-		Headers: headers, ContentType: d.ContentType, ContentEncoding: d.ContentEncoding, DeliveryMode: d.DeliveryMode, Priority: d.Priority,
-		CorrelationId: d.CorrelationId, ReplyTo: d.ReplyTo, Expiration: d.Expiration, MessageId: d.MessageId, Timestamp: d.Timestamp,
-		Type: d.Type, AppId: d.AppId, Body: d.Body,
-	}
 }
