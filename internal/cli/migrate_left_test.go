@@ -169,10 +169,18 @@ func TestMigrateCountsMessagesThatWait(t *testing.T) {
 	}
 	giveBack("retry", amqp.Table{"x-queue-type": "quorum", "x-delayed-retry-type": "all", "x-delayed-retry-min": 3_600_000}, true)
 	giveBack("dying", amqp.Table{"x-queue-type": "quorum", "x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish", "x-dead-letter-exchange": "none"}, false)
-	from.migrate(to, "", command.ExitFailed, "1 retry in /: 1 not ready yet", "1 dying in /: 1 waiting for a dead-letter exchange")
+	from.queue("failed", nil, 0)
+	ch := from.queue("steps", amqp.Table{"x-key": "order", "x-key-on-dead": "hold", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "failed"}, 0)
+	for range 3 {
+		from.send(ch, "", "steps", amqp.Publishing{Headers: amqp.Table{"order": "17"}})
+	}
+	must(t, from.take(ch, "steps").Reject(false))
+	must(t, ch.Close())
+	from.migrate(to, "", command.ExitFailed, "1 retry in /: 1 not ready yet", "1 dying in /: 1 waiting for a dead-letter exchange",
+		"2 steps in /: 2 not ready, because dead letters hold their keys")
 
 	from.broker.Clock.Advance(2 * time.Hour)
-	from.migrate(to, "--queue retry", command.ExitOK, "1 message moved, the chosen queues are empty; the source still has 1 message in 1 other queue")
+	from.migrate(to, "--queue retry", command.ExitOK, "1 message moved, the chosen queues are empty; the source still has 3 messages in 2 other queues")
 }
 
 func TestMigrateIsContentWithEmptyQueuesThatItCannotMove(t *testing.T) {

@@ -40,7 +40,8 @@ type stock struct {
 	stream, exclusive, autoDelete bool
 
 	ready, unacked, deadLettering int
-	waiting                       int    // for a retry or for their key; in an exchange, for the end of their delay
+	waiting                       int // for a retry or for their key; in an exchange, for the end of their delay
+	heldKeys                      int
 	unknown                       string // why there may be more
 	lags                          bool   // the numbers, except ready, can be some seconds old
 }
@@ -63,10 +64,13 @@ func (s *stock) notReady() (parts []string) {
 	}
 	add(s.unacked, "unacknowledged (stop the consumers of the source)")
 	add(s.deadLettering, "waiting for a dead-letter exchange to take them")
-	if s.exchange {
+	switch {
+	case s.exchange:
 		add(s.waiting, "delayed by RabbitMQ's plugin, which hands none out before it is due")
-	} else {
-		add(s.waiting, "not ready yet (waiting for a retry, a held key or a dead-letter exchange)")
+	case s.heldKeys > 0:
+		add(s.waiting, "not ready, because dead letters hold their keys (redrive those before you move them, or release the keys)")
+	default:
+		add(s.waiting, "not ready yet (waiting for a retry or a dead-letter exchange)")
 	}
 	if s.unknown != "" {
 		parts = append(parts, "not counted: "+s.unknown)
@@ -142,6 +146,7 @@ func stockOf(row mgmtclient.Object) stock {
 	q.ready, _ = number(row, "messages_ready")
 	q.unacked, _ = number(row, "messages_unacknowledged")
 	q.deadLettering, _ = number(row, "messages_dlx")
+	q.heldKeys, _ = number(row, "held_keys")
 	q.waiting = max(total-q.total(), 0)
 	switch state := row.Text("state"); {
 	case slices.Contains([]string{"down", "crashed", "stopped", "minority"}, state):

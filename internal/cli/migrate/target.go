@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +19,8 @@ import (
 type layout struct {
 	queues map[string]*mgmtclient.Queue
 	routes migrate.Routes // only filled for a target without the extension
+	// deduplicating are the patterns of the policies that make exchanges drop duplicates; likewise.
+	deduplicating []string
 }
 
 // layout reads a virtual host of the target. One that does not exist has no queues.
@@ -42,6 +45,13 @@ func (s *side) layout(ctx context.Context, vhost string) (*layout, error) {
 		args, _ := x["arguments"].(map[string]any)
 		if x["internal"] != true && (!s.warren || len(args) == 0 && x.Text("policy") == "") {
 			l.routes.AddExchange(x.Text("name"), x.Text("type"))
+		}
+	}
+	policies, _ := s.client.Objects(ctx, inVHost("policies", vhost)) // it takes the tag policymaker
+	for _, p := range policies {
+		definition, _ := p["definition"].(map[string]any)
+		if to := p.Text("apply-to"); (to == "exchanges" || to == "all") && deduplicates(definition) {
+			l.deduplicating = append(l.deduplicating, p.Text("pattern"))
 		}
 	}
 	bindings, err := s.client.Bindings(ctx, vhost)
@@ -102,10 +112,23 @@ func (o *options) whyNotInto(ctx context.Context, l *layout, q *stock) string {
 	switch {
 	case there == nil:
 		return "the target has no such queue"
-	case !o.to.extended && there.Argument("x-message-deduplication") != nil && there.Argument("x-message-deduplication") != false:
-		return "the target's queue removes duplicates, and would not say which messages it has dropped"
+	case !o.to.extended && (deduplicates(there.Arguments) || deduplicates(there.Policy) || anyMayMatch(l.deduplicating, migrate.StandIn(q.name))):
+		return "the target removes duplicates on the way to this queue, and would not say which messages it has dropped"
 	}
 	return ""
+}
+
+// deduplicates reads arguments, or the definition of a policy.
+func deduplicates(table map[string]any) bool {
+	v := table["x-message-deduplication"]
+	return v != nil && v != false
+}
+
+func anyMayMatch(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		matches, err := regexp.MatchString(pattern, name)
+		return matches || err != nil // brokers know more syntax
+	})
 }
 
 // whyNotDelayed looks for a binding that the exchange lacks at the target. A delayed message is routed when it is due, and
