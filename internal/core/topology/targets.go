@@ -26,8 +26,7 @@ type Target struct {
 
 // Targets returns all that the arguments of a queue name.
 func Targets(args amqp.Table) (list []Target) {
-	for i := range arguments {
-		a := &arguments[i]
+	for _, a := range arguments {
 		if a.Names == NoObject {
 			continue
 		}

@@ -67,7 +67,9 @@ func (q *Queue) DropSurplus(w *Worker) {
 // does not tell the machine. Called with q.mu held, or before other goroutines can see q.
 func (q *Queue) apply(p policy.Applied) *topology.QueueConfig {
 	q.policies = p
-	q.warnWithheld(p)
+	if !q.rt.restoring { // else Restored does that, with the last policies
+		q.warnWithheld(p)
+	}
 	return q.configure()
 }
 
