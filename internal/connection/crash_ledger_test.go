@@ -116,7 +116,7 @@ func (o *observer) queue(q *queues.Queue, s *state) {
 			o.ids[at] = id
 		}
 		s.copies[at] = held{id: id, delivered: h.Entry.Flags&queue.Redelivered != 0 || h.Out, died: h.Entry.Flags&store.FlagDead != 0}
-		if value := onceOf(q, id); value > 0 && (id&idOnce != 0 || h.Deadline > q.Runtime().Now()) { // an expired twin does not count in a queue
+		if value := onceOf(q, id); value > 0 && (id&idOnce != 0 || h.Deadline == queue.Never) { // in a queue, others may have expired before a crash set the clock back
 			if once[value] {
 				o.fail("queue %s has a duplicate of %x", q.Name(), id)
 			}

@@ -113,16 +113,17 @@ func (w *Worker) duplicate(q *Queue, it *Publish) {
 	w.rel.Drop(it.ref)
 }
 
-// learnValues reads the headers of all messages, after a restart. If a message cannot be read, it does not
+// learnValues reads the headers of all messages, after a restart. If a message has expired or cannot be read, it does not
 // count. Called with q.mu held, before the queue is in operation.
 func (q *Queue) learnValues() {
+	now := q.rt.Now()
 	learn := func(s queue.Seq, e *queue.Entry, deadline queue.Time) {
 		ref := store.Ref(e.Ref)
-		if q.rt.loadRecord(ref) != nil {
+		if deadline <= now || q.rt.loadRecord(ref) != nil {
 			return
 		}
 		if rec, ok := q.rt.Record(ref); ok {
-			if value := q.valueOf(headersOf(rec)); value != nil {
+			if value := q.valueOf(headersOf(rec)); value != nil && (deadline == queue.Never || !q.m.HasValue(*value)) { // of two, one that stays counts
 				q.m.LearnValue(s, *value)
 				q.m.LearnDeadline(s, deadline)
 			}
