@@ -2,7 +2,7 @@ package engine
 
 import (
 	"errors"
-	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/warrenmq/warren/internal/core/catalog"
@@ -117,19 +117,19 @@ func (e *Engine) emptyVHost(vh *VHost) {
 	w.Finish()
 }
 
-// configure merges the configuration into the catalogue (catalog.Catalog.Configure). If the data
-// directory has no catalogue yet, the configuration has to include all virtual hosts that the
-// directory has.
+// configure merges the configuration into the catalogue (catalog.Catalog.Configure). A data directory
+// that has no catalogue yet keeps its virtual hosts like any other, whether the configuration names
+// them or not.
 func (e *Engine) configure(configured func(last LastConfigured) []catalog.Entry) error {
 	entries := configured(e.catalog.LastConfigured)
-	for name := range e.vhosts { // without a lock: nobody else uses the engine yet
-		_, known := e.catalog.Get(catalog.Key{Kind: catalog.VHosts, Name: name})
-		if !known && !slices.ContainsFunc(entries, func(x catalog.Entry) bool { return x.Kind == catalog.VHosts && x.Name == name }) {
-			return fmt.Errorf("the data directory has queues or exchanges in virtual host %q, which is not in the configuration: "+
-				"add it, or the data of its queues cannot be kept", name)
+	var changes []catalog.Change
+	for _, name := range slices.Sorted(maps.Keys(e.vhosts)) { // without a lock: nobody else uses the engine yet
+		entry := catalog.VHost{}.Entry(name)
+		if _, known := e.catalog.Get(entry.Key); !known && !slices.ContainsFunc(entries, func(x catalog.Entry) bool { return x.Key == entry.Key }) {
+			changes = append(changes, catalog.Change{Entry: entry})
 		}
 	}
-	changes := e.catalog.Configure(entries)
+	changes = append(changes, e.catalog.Configure(entries)...)
 	if len(changes) == 0 {
 		return nil
 	}

@@ -373,7 +373,7 @@ func (r *restorer) deleteQueue(id queue.ID) {
 }
 
 // vhost returns the virtual host that a definition names, and makes it if there is none. Versions
-// without a catalogue did not log their virtual hosts; the configuration has to define those.
+// without a catalogue did not log their virtual hosts; the engine adds those to the catalogue.
 func (r *restorer) vhost(name string) *topology.VHost {
 	if vh := r.e.VHost(name); vh != nil {
 		return vh
