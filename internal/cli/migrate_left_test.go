@@ -293,3 +293,13 @@ func TestMigrateDryRunChangesNothing(t *testing.T) {
 		t.Error("a dry run has taken messages and given them back")
 	}
 }
+
+func TestMigrateNeedsTheRightToReadDelayedMessages(t *testing.T) {
+	t.Parallel()
+	from, to := durableEnd(t, "/"), durableEnd(t, "/")
+	ch := from.channel()
+	must(t, ch.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, amqp.Table{"x-delayed-type": "direct"}))
+	from.send(ch, "later", "mail", amqp.Publishing{Headers: amqp.Table{"x-delay": 3_600_000}})
+	from.put("/permissions/%2F/guest", map[string]string{"configure": ".*", "write": ".*", "read": "^later$"})
+	from.migrate(to, "", command.ExitFailed, "1 0 0 1 amq.delayed.later in /", "ACCESS_REFUSED")
+}
