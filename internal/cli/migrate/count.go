@@ -69,6 +69,8 @@ func (s *stock) notReady() (parts []string) {
 		add(s.waiting, "delayed by RabbitMQ's plugin, which hands none out before it is due")
 	case s.heldKeys > 0:
 		add(s.waiting, "not ready, because dead letters hold their keys (redrive those before you move them, or release the keys)")
+	case s.lags:
+		add(s.waiting, "not ready yet (waiting for a retry or a dead-letter exchange), or consumed in the last seconds")
 	default:
 		add(s.waiting, "not ready yet (waiting for a retry or a dead-letter exchange)")
 	}
