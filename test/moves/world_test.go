@@ -191,10 +191,10 @@ func (w *world) check(copies bool) {
 		got := amqp.Publishing{ContentType: d.ContentType, ContentEncoding: d.ContentEncoding, DeliveryMode: d.DeliveryMode, Priority: d.Priority,
 			CorrelationId: d.CorrelationId, ReplyTo: d.ReplyTo, Expiration: d.Expiration, MessageId: d.MessageId, Timestamp: d.Timestamp,
 			Type: d.Type, UserId: d.UserId, AppId: d.AppId, Headers: d.Headers}
-		// Brokers and the toolkit keep their own notes in headers that begin with x- or warren-.
+		// Brokers, jobs and the toolkit add headers with their own notes.
 		maps.DeleteFunc(got.Headers, func(name string, _ any) bool {
 			_, ours := want.Headers[name]
-			return !ours && (strings.HasPrefix(name, "x-") || strings.HasPrefix(name, "warren-"))
+			return !ours && slices.Contains([]string{"x", "warren", "wrn"}, strings.Split(name, "-")[0])
 		})
 		if want.Body = nil; !reflect.DeepEqual(got, want) {
 			w.t.Fatalf("message %d\ngot  %#v\nwant %#v", i, got, want)
