@@ -67,9 +67,7 @@ func (q *Queue) DropSurplus(w *Worker) {
 // does not tell the machine. Called with q.mu held, or before other goroutines can see q.
 func (q *Queue) apply(p policy.Applied) *topology.QueueConfig {
 	q.policies = p
-	if !q.rt.restoring { // else Restored does that, with the last policies
-		q.warnWithheld(p)
-	}
+	q.warnWithheld(p)
 	return q.configure()
 }
 

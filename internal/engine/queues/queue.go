@@ -158,7 +158,6 @@ func (q *Queue) Restored() {
 	q.useLog(q.rt) // NewQueue was called before the log was open
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.warnWithheld(q.policies)
 	if c := q.configure(); q.m != nil {
 		q.m.RestoreSettings(c.Settings) // they can depend on the format of the log
 		q.resumeLayout()
