@@ -6,6 +6,4 @@
 // method says otherwise. The connection's writer goroutine calls WriteQueue.Next, WriteQueue.Done
 // and Conn.Refill. The engine calls back with deliveries and confirms from any goroutine. The state
 // that these calls need is guarded by the write queue's lock.
-//
-// Admin and Mover do by hand what clients do. They use connections without a socket.
 package connection

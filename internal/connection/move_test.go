@@ -157,6 +157,23 @@ func TestMovedMessageIsTheSame(t *testing.T) {
 	}
 }
 
+// A message that was waiting goes on waiting, whether or not it could be routed now. It goes nowhere else.
+func TestMovedMessageGoesOnWaiting(t *testing.T) {
+	e := newTestEngine(t, engine.Config{Clock: newHandClock()})
+	c, ch := open(t, e)
+	must(t, ch.DeclareExchange(&wire.ExchangeDeclare{Exchange: "later", Type: "x-delayed-message", Arguments: arguments("x-delayed-type", "direct")}))
+	declare(t, ch, &wire.QueueDeclare{Queue: "q"})
+	must(t, ch.BindQueue(&wire.QueueBind{Queue: "q", Exchange: "amq.fanout"}))
+	must(t, ch.SelectConfirm())
+	for exchange, want := range map[string]string{"later": "ack", "amq.fanout": "NO_ROUTE ack"} {
+		must(t, send(ch, publishing{exchange: exchange, id: 1, mandatory: true, headers: moved(nil, "delay", 1000)}))
+		if got := answer(t, c); got != want {
+			t.Errorf("%s: the publisher hears %q, want %q", exchange, got, want)
+		}
+	}
+	sameIDs(t, "at once", idsIn(t, e, "q"))
+}
+
 func TestInvalidMoveHeader(t *testing.T) {
 	e := newTestEngine(t, engine.Config{})
 	for _, headers := range []amqp.Table{

@@ -84,3 +84,27 @@ func TestRecordThatTurnsOutUnreadable(t *testing.T) {
 		})
 	}
 }
+
+// A body that turns out damaged fails the request, and costs no message: not those before it either.
+func TestAPIGetOfADamagedBody(t *testing.T) {
+	fsys := vfs.NewMem()
+	e := openDurable(t, fsys)
+	defer e.Abandon()
+	conn, ch := open(t, e)
+	declare(t, ch, &wire.QueueDeclare{Queue: "q", Durable: true, Arguments: arguments("x-queue-type", "quorum", "x-delivery-limit", 0)})
+	for _, p := range []publishing{{key: "q", id: 1}, large("q", 2), {key: "q", id: 3}} {
+		must(t, send(ch, p))
+	}
+	conn.Flush()
+	must(t, settled(e))
+	if err := vfs.FlipBit(fsys, "/data/"+filesNamed(t, fsys, "blob-")[0], 200_000*8); err != nil {
+		t.Fatal(err)
+	}
+	if err := (admin.Admin{Engine: e}).GetMessages("/", "q", rights.User{Name: "guest"}, 3, status.Take, func(status.Message) bool { return true }); err == nil {
+		t.Error("no error")
+	}
+	sameIDs(t, "afterwards", idsIn(t, e, "q"), 1, 3)
+	if n := e.Queue("/", "q").Status().Unacked; n != 1 {
+		t.Errorf("%d messages are set aside", n)
+	}
+}
