@@ -4,10 +4,19 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"regexp"
+	"slices"
 	"time"
 	"unicode/utf8"
 
 	"github.com/warrenmq/warren/internal/amqp"
+)
+
+const (
+	persistent = 2 // the delivery mode
+	// exactHeader is mover.ExactHeader, which is no header of the message.
+	exactHeader = "x-warren-exact"
 )
 
 // line is a line of an export: one dead letter.
@@ -31,6 +40,12 @@ type line struct {
 	ReplyTo         text          `json:"reply_to,omitempty"`
 	AppID           text          `json:"app_id,omitempty"`
 	Priority        uint8         `json:"priority,omitempty"`
+	DeliveryMode    *uint8        `json:"delivery_mode,omitempty"` // if it is not persistent; 0 for none
+	Expiration      text          `json:"expiration,omitempty"`
+	UserID          text          `json:"user_id,omitempty"`
+	ClaimedUserID   text          `json:"claimed_user_id,omitempty"` // Letter.User
+	ClusterID       text          `json:"cluster_id,omitempty"`
+	Empty           []string      `json:"empty,omitempty"` // the properties that are present with a zero value
 	Headers         TypedTable    `json:"headers,omitempty"`
 	Body            *string       `json:"body,omitempty"` // if the body is UTF-8
 	BodyBase64      []byte        `json:"body_base64,omitempty"`
@@ -79,8 +94,7 @@ func (m *moment) time() time.Time {
 }
 
 // MarshalJSON returns the letter as one line of an export. A body that is not UTF-8 is encoded in
-// base64. A line has no delivery mode, expiration, user id or CC: its import must be persistent,
-// must not expire, is made by another user, and goes to one queue.
+// base64.
 func (l *Letter) MarshalJSON() ([]byte, error) {
 	p := &l.Properties
 	out := line{
@@ -89,7 +103,16 @@ func (l *Letter) MarshalJSON() ([]byte, error) {
 		Published: momentOf(l.Published()), FirstFailed: momentOf(l.FirstFailed), Died: momentOf(l.Died),
 		ContentType: text(p.ContentType), ContentEncoding: text(p.ContentEncoding), CorrelationID: text(p.CorrelationID),
 		ReplyTo: text(p.ReplyTo), AppID: text(p.AppID), Priority: p.Priority,
-		Headers: TypedTable(Select(p.Headers, func(name string) bool { return name != "CC" })),
+		Expiration: text(p.Expiration), UserID: text(p.UserID), ClaimedUserID: text(l.User), ClusterID: text(p.ClusterID),
+		Headers: TypedTable(Select(p.Headers, func(name string) bool { return name != exactHeader })),
+	}
+	if p.DeliveryMode != persistent {
+		out.DeliveryMode = &p.DeliveryMode
+	}
+	for _, f := range plainProperties(p) {
+		if !f.given && p.Flags&f.flag != 0 {
+			out.Empty = append(out.Empty, f.name)
+		}
 	}
 	if utf8.Valid(l.Body) {
 		readable := string(l.Body)
@@ -106,6 +129,9 @@ func (l *Letter) MarshalJSON() ([]byte, error) {
 // UnmarshalJSON reads the output of MarshalJSON. Unknown fields are an error, because they would be
 // lost.
 func (l *Letter) UnmarshalJSON(data []byte) error {
+	if err := checkText(data); err != nil {
+		return err
+	}
 	var in line
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
@@ -119,10 +145,14 @@ func (l *Letter) UnmarshalJSON(data []byte) error {
 		}
 		body = []byte(*in.Body)
 	}
+	properties, err := in.properties()
+	if err != nil {
+		return err
+	}
 	*l = Letter{
 		Queue: string(in.Queue), Exchange: string(in.Exchange), Key: string(in.Key), Reason: string(in.Reason), Error: string(in.Error),
 		Attempts: in.Attempts, Generation: in.Generation, FirstFailed: in.FirstFailed.time(), Died: in.Died.time(),
-		Properties: in.properties(), Body: body,
+		User: string(in.ClaimedUserID), Properties: properties, Body: body,
 	}
 	for _, a := range in.History {
 		l.History = append(l.History, Attempt{a.Number, a.At.time(), string(a.Error)})
@@ -130,30 +160,83 @@ func (l *Letter) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-func (in *line) properties() amqp.Properties {
-	const persistent = 2
-	p := amqp.Properties{Flags: amqp.FlagDeliveryMode, DeliveryMode: persistent, Priority: in.Priority}
-	set := func(flag uint16, to *string, value text) {
-		if value != "" {
-			*to = string(value)
-			p.Flags |= flag
+// escapes matches the escapes of JSON. Its group is a half of a surrogate pair without the other.
+var escapes = regexp.MustCompile(`(?i)\\ud[89ab]..\\ud[c-f]..|(\\ud[89a-f]..)|\\.`)
+
+// checkText refuses what package json would read without an error, but as something else.
+func checkText(data []byte) error {
+	if !bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
+		return errors.New("it is not a JSON object: an export has one object for each dead letter, and no list around them")
+	}
+	if !utf8.Valid(data) {
+		return errors.New("it is not UTF-8: convert the file, for example with iconv -f latin1 -t utf8; a body of other bytes belongs in body_base64")
+	}
+	for _, escape := range escapes.FindAllSubmatch(data, -1) {
+		if half := escape[1]; half != nil {
+			return fmt.Errorf("%s is only half of a character; a body that is not UTF-8 belongs in body_base64", half)
 		}
 	}
-	set(amqp.FlagMessageID, &p.MessageID, in.ID)
-	set(amqp.FlagType, &p.Type, in.Type)
-	set(amqp.FlagContentType, &p.ContentType, in.ContentType)
-	set(amqp.FlagContentEncoding, &p.ContentEncoding, in.ContentEncoding)
-	set(amqp.FlagCorrelationID, &p.CorrelationID, in.CorrelationID)
-	set(amqp.FlagReplyTo, &p.ReplyTo, in.ReplyTo)
-	set(amqp.FlagAppID, &p.AppID, in.AppID)
-	if in.Priority != 0 {
-		p.Flags |= amqp.FlagPriority
+	return nil
+}
+
+func (in *line) properties() (amqp.Properties, error) {
+	p := amqp.Properties{
+		ContentType: string(in.ContentType), ContentEncoding: string(in.ContentEncoding), DeliveryMode: persistent, Priority: in.Priority,
+		CorrelationID: string(in.CorrelationID), ReplyTo: string(in.ReplyTo), Expiration: string(in.Expiration), MessageID: string(in.ID),
+		Type: string(in.Type), UserID: string(in.UserID), AppID: string(in.AppID), ClusterID: string(in.ClusterID),
+	}
+	if in.DeliveryMode != nil {
+		p.DeliveryMode = *in.DeliveryMode
+	}
+	p.Flags = Given(&p)
+	plain := plainProperties(&p)
+	for _, name := range in.Empty {
+		i := slices.IndexFunc(plain, func(f property) bool { return f.name == name })
+		if i < 0 {
+			return p, fmt.Errorf("empty: %q is not a property", name)
+		}
+		p.Flags |= plain[i].flag
 	}
 	if at := in.Published.time(); !at.IsZero() {
 		p.Flags, p.Timestamp = p.Flags|amqp.FlagTimestamp, amqp.Timestamp(at.Unix())
 	}
 	if len(in.Headers) == 0 {
-		return p
+		return p, nil
 	}
-	return withHeaders(p, amqp.Table(in.Headers))
+	return withHeaders(p, amqp.Table(in.Headers)), nil
+}
+
+// property is a property under its name in a line. given means that its value is not zero.
+type property struct {
+	name  string
+	flag  uint16
+	given bool
+}
+
+// plainProperties returns the properties other than the headers and the timestamp.
+func plainProperties(p *amqp.Properties) []property {
+	return []property{
+		{"id", amqp.FlagMessageID, p.MessageID != ""},
+		{"type", amqp.FlagType, p.Type != ""},
+		{"content_type", amqp.FlagContentType, p.ContentType != ""},
+		{"content_encoding", amqp.FlagContentEncoding, p.ContentEncoding != ""},
+		{"correlation_id", amqp.FlagCorrelationID, p.CorrelationID != ""},
+		{"reply_to", amqp.FlagReplyTo, p.ReplyTo != ""},
+		{"app_id", amqp.FlagAppID, p.AppID != ""},
+		{"priority", amqp.FlagPriority, p.Priority != 0},
+		{"delivery_mode", amqp.FlagDeliveryMode, p.DeliveryMode != 0},
+		{"expiration", amqp.FlagExpiration, p.Expiration != ""},
+		{"user_id", amqp.FlagUserID, p.UserID != ""},
+		{"cluster_id", amqp.FlagClusterID, p.ClusterID != ""},
+	}
+}
+
+// Given returns the flags of the properties whose value is not zero, other than the headers and the timestamp.
+func Given(p *amqp.Properties) (flags uint16) {
+	for _, f := range plainProperties(p) {
+		if f.given {
+			flags |= f.flag
+		}
+	}
+	return flags
 }

@@ -38,9 +38,9 @@ func (l *Letter) Redriven(o RedriveOptions) amqp.Properties {
 }
 
 // Stored returns the properties with which a letter from a file is put into a queue of dead letters,
-// so that Read finds what the file said.
+// so that Read finds what the file said. The caller removes CC if its broker would route by it.
 func (l *Letter) Stored() amqp.Properties {
-	h := Select(l.Properties.Headers, func(name string) bool { return name != "CC" && name != "BCC" })
+	h := Select(l.Properties.Headers, func(name string) bool { return name != "BCC" })
 	h = h.Set(HeaderExchange, l.Exchange).Set(HeaderKey, l.Key).Set(HeaderQueue, l.Queue)
 	add := func(given bool, name string, value any) {
 		if given {
