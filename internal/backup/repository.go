@@ -221,7 +221,7 @@ func (b *Backup) check() error {
 	return nil
 }
 
-func (b *Backup) name() string { return backupsDir + "/" + b.Taken.Format(timeFormat) + ".json" }
+func (b *Backup) name() string { return backupsDir + "/" + b.Taken.UTC().Format(timeFormat) + ".json" }
 
 // add makes a finished backup part of the repository.
 func (r *Repository) add(ctx context.Context, b *Backup) error {

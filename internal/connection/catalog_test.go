@@ -3,7 +3,6 @@ package connection
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/warrenmq/warren/internal/amqp"
@@ -167,17 +166,13 @@ func TestChangesAreAllOrNothing(t *testing.T) {
 	}
 }
 
-// A directory of a version without a catalogue has the virtual hosts of the
-// configuration, and keeps them from then on.
+// A directory of a version without a catalogue keeps its virtual hosts, whether the
+// configuration names them or not.
 func TestDirectoryWithoutACatalog(t *testing.T) {
 	fsys := vfs.NewMem()
 	loadDir(t, fsys, "testdata/data-v3")
 	root := catalog.VHost{}.Entry("/")
-	config := durableConfig(fsys, newHandClock())
-	config.Configured = configure(catalog.VHost{}.Entry("shop"))
-	if _, err := engine.New(config); err == nil || !strings.Contains(err.Error(), "add it") {
-		t.Errorf("a configuration without its virtual host: %v", err)
-	}
+	other := fsys.Clone()
 	e := openConfigured(t, fsys, root, userEntry("guest"))
 	n := len(e.Queues("/"))
 	if n == 0 {
@@ -189,4 +184,11 @@ func TestDirectoryWithoutACatalog(t *testing.T) {
 		t.Errorf("%d queues, want %d, and users %v", got, n, e.Catalog().UserNames())
 	}
 	e.Abandon()
+	for range 2 {
+		e = openConfigured(t, other, catalog.VHost{}.Entry("shop"))
+		if _, ok := e.Catalog().Get(root.Key); !ok || len(e.Queues("/")) != n {
+			t.Errorf("with a configuration that does not name its virtual host: %d queues, want %d", len(e.Queues("/")), n)
+		}
+		e.Abandon()
+	}
 }

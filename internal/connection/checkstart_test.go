@@ -7,34 +7,11 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/internal/amqp"
-	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/effort"
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/inspect"
-	"github.com/warrenmq/warren/internal/store"
 	"github.com/warrenmq/warren/internal/vfs"
 )
-
-// A directory from before the catalogue keeps a virtual host that the configuration does not name.
-func TestStoredVHostThatIsNotConfigured(t *testing.T) {
-	fsys := vfs.NewMem()
-	config := durableConfig(fsys, newHandClock())
-	config.Configured = nil // so that the log has no catalogue
-	e, err := engine.New(config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	probe(e).Log().Define(store.Definition{Kind: store.QueueDeclared, ID: 1, VHost: "shop", Name: "q"})
-	must(t, settled(e))
-	e.Abandon()
-	for range 2 {
-		e := openDurable(t, fsys)
-		if _, ok := e.Catalog().Get(catalog.VHost{}.Entry("shop").Key); !ok || e.Queue("shop", "q") == nil {
-			t.Error("the virtual host or its queue is missing")
-		}
-		e.Abandon()
-	}
-}
 
 // filesBelow returns the names of all files in a directory and its folders.
 func filesBelow(fsys vfs.FS, dir string) (files []string) {
