@@ -189,7 +189,7 @@ func TestZeroValuesStay(t *testing.T) {
 			w.attempt = m.prepare(w)
 			want := object{"priority": 0.0, "content_type": "", "correlation_id": "", "timestamp": 0.0, "delivery_mode": 2.0, "message_id": "0"}
 			w.source.do("POST", "exchanges/VHOST/"+origin+"/publish", object{"routing_key": "k", "properties": want, "payload": "", "payload_encoding": "string"})
-			w.bury()
+			w.deadLetter()
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan struct{})
 			go func() { defer close(done); w.attempt(ctx) }()
@@ -231,7 +231,7 @@ func (w *world) play(o obstacle, free *ports, rabbit bool) {
 		o.before(w)
 	}
 	w.fill()
-	w.bury()
+	w.deadLetter()
 	if o.before != nil && w.kind != exchange {
 		o.before(w)
 	}

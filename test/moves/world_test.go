@@ -109,8 +109,8 @@ func (w *world) fill() {
 	})
 }
 
-// bury makes dead letters of the messages, if the mover wants these.
-func (w *world) bury() {
+// deadLetter makes dead letters of the messages, if the mover wants these.
+func (w *world) deadLetter() {
 	if !w.mover.dead {
 		return
 	}
