@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -30,6 +31,13 @@ type Client struct {
 	declarer *declare.Declarer
 
 	consuming ending.Gate // held while the connection for consuming is opened
+
+	foreign struct { // see foreignSender
+		once    sync.Once
+		sender  *sender.Sender
+		err     error
+		refused atomic.Bool // the broker does not let this user keep another's id
+	}
 
 	mu        sync.Mutex
 	consume   *link.Link     // nil until there is a consumer

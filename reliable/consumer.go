@@ -47,8 +47,10 @@ type Consumer struct {
 	endLife  context.CancelFunc
 	work     context.Context // for handlers; ends at the drain timeout
 	endWork  context.CancelCauseFunc
-	step     context.Context // for publishing copies; ends when Stop stops waiting
+	step     context.Context // for settling messages; ends when Stop stops waiting
 	endStep  context.CancelFunc
+	copying  context.Context // for publishing copies; ends in time to give their originals back
+	endCopy  context.CancelFunc
 	handlers sync.WaitGroup // goroutines that run handlers
 	steps    sync.WaitGroup // goroutines that settle failed messages
 	keeper   chan struct{}  // closed when the goroutine that subscribes has ended
@@ -57,6 +59,7 @@ type Consumer struct {
 	ending   ending.Ending
 	open     atomic.Int64 // deliveries taken and not settled yet
 
+	declaring  sync.Mutex // held by declareAgain
 	current    *subscription.Current
 	partitions []chan task // with PartitionBy, one per handler
 }
@@ -130,6 +133,7 @@ func consume(ctx context.Context, c *Client, from Queue, handle HandlerFunc, opt
 	consumer.life, consumer.endLife = context.WithCancel(context.Background())
 	consumer.work, consumer.endWork = context.WithCancelCause(context.Background())
 	consumer.step, consumer.endStep = context.WithCancel(context.Background())
+	consumer.copying, consumer.endCopy = context.WithCancel(consumer.step)
 	if config.begun != nil {
 		config.begun(consumer.life)
 	}
@@ -290,6 +294,8 @@ func (c *Consumer) drain(patience, grace context.Context) (err error) {
 	}
 	c.endWork(ErrDraining)
 	timer.Reset(giveBackTime)
+	// A message that is only left unsettled counts towards its delivery limit.
+	defer time.AfterFunc(giveBackTime/2, c.endCopy).Stop()
 	select {
 	case <-done:
 	case <-timer.C:

@@ -7,49 +7,94 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 
-	"github.com/warrenmq/warren/reliable/internal/headers"
+	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/amqpconv"
+	"github.com/warrenmq/warren/internal/core/deadletter"
+	"github.com/warrenmq/warren/internal/mover"
 	"github.com/warrenmq/warren/reliable/internal/letter"
-	"github.com/warrenmq/warren/reliable/internal/sender"
 )
 
 // MarshalJSON returns a dead letter as one line of an export. Headers keep their types: each value
 // is an object whose only field is named after the type. A body that is not UTF-8 is encoded in
 // base64.
-func (d DeadLetter) MarshalJSON() ([]byte, error) { return d.letter().MarshalJSON() }
+func (d DeadLetter) MarshalJSON() ([]byte, error) {
+	l, err := d.letter()
+	if err != nil {
+		return nil, err
+	}
+	return l.MarshalJSON()
+}
 
 // UnmarshalJSON reads the output of MarshalJSON. Unknown fields are an error, because they would be
 // lost.
 func (d *DeadLetter) UnmarshalJSON(in []byte) error {
-	var l letter.Letter
+	var l deadletter.Letter
 	if err := l.UnmarshalJSON(in); err != nil {
 		return err
 	}
-	*d = deadLetterOf(l)
+	*d = deadLetterOf(&l)
 	return nil
 }
 
-// letter converts the dead letter to the type of package letter.
-func (d *DeadLetter) letter() *letter.Letter {
-	l := &letter.Letter{
-		ID: d.ID, Type: d.Type, Queue: d.Queue, Exchange: d.Exchange, Key: d.Key, Reason: d.Reason, Error: d.Error,
-		Attempts: d.Attempts, Generation: d.Generation, Published: d.Published, FirstFailed: d.FirstFailed, Died: d.Died,
-		ContentType: d.ContentType, ContentEncoding: d.ContentEncoding, CorrelationID: d.CorrelationID, ReplyTo: d.ReplyTo,
-		AppID: d.AppID, Priority: d.Priority, Headers: d.Headers, Body: d.Body,
+// unlisted is what a dead letter keeps of its message without having a field for it.
+type unlisted struct {
+	empty         uint16 // flags of the properties that are present with a zero value
+	transientMode uint8  // the delivery mode, if it is not persistent
+	clusterID     string
+	firstUser     string // deadletter.Letter.User
+}
+
+const persistent = 2
+
+// letter converts the dead letter for the rules. It fails if a header has a type that AMQP has not.
+func (d *DeadLetter) letter() (*deadletter.Letter, error) {
+	if err := d.Headers.Validate(); err != nil {
+		return nil, fmt.Errorf("reliable: headers: %w", err)
+	}
+	l := d.withoutHeaders()
+	l.Properties.Headers = amqpconv.Table(d.Headers)
+	return l, nil
+}
+
+func (d *DeadLetter) withoutHeaders() *deadletter.Letter {
+	p := amqp.Properties{
+		ContentType: d.ContentType, ContentEncoding: d.ContentEncoding, DeliveryMode: persistent,
+		Priority: d.Priority, CorrelationID: d.CorrelationID, ReplyTo: d.ReplyTo, Expiration: d.Expiration, MessageID: d.ID,
+		Type: d.Type, UserID: d.UserID, AppID: d.AppID, ClusterID: d.rest.clusterID,
+	}
+	if d.Transient {
+		p.DeliveryMode = d.rest.transientMode
+	}
+	if p.Flags = deadletter.Given(&p) | d.rest.empty; !d.Published.IsZero() {
+		p.Flags, p.Timestamp = p.Flags|amqp.FlagTimestamp, amqp.Timestamp(d.Published.Unix())
+	}
+	l := &deadletter.Letter{
+		Queue: d.Queue, Exchange: d.Exchange, Key: d.Key, Reason: d.Reason, Error: d.Error, Attempts: d.Attempts, Generation: d.Generation,
+		User: d.rest.firstUser, FirstFailed: d.FirstFailed, Died: d.Died, Properties: p, Body: d.Body,
 	}
 	for _, a := range d.History {
-		l.History = append(l.History, letter.Attempt(a))
+		l.History = append(l.History, deadletter.Attempt(a))
 	}
 	return l
 }
 
 // deadLetterOf is the inverse of letter.
-func deadLetterOf(l letter.Letter) DeadLetter {
+func deadLetterOf(l *deadletter.Letter) DeadLetter {
+	p := &l.Properties
 	d := DeadLetter{
-		ID: l.ID, Type: l.Type, Queue: l.Queue, Exchange: l.Exchange, Key: l.Key, Reason: l.Reason, Error: l.Error,
-		Attempts: l.Attempts, Generation: l.Generation, Published: l.Published, FirstFailed: l.FirstFailed, Died: l.Died,
-		ContentType: l.ContentType, ContentEncoding: l.ContentEncoding, CorrelationID: l.CorrelationID, ReplyTo: l.ReplyTo,
-		AppID: l.AppID, Priority: l.Priority, Headers: l.Headers, Body: l.Body,
+		ID: p.MessageID, Type: p.Type, Queue: l.Queue, Exchange: l.Exchange, Key: l.Key, Reason: l.Reason, Error: l.Error,
+		Attempts: l.Attempts, Generation: l.Generation, Published: l.Published(), FirstFailed: l.FirstFailed, Died: l.Died,
+		ContentType: p.ContentType, ContentEncoding: p.ContentEncoding, CorrelationID: p.CorrelationID, ReplyTo: p.ReplyTo,
+		AppID: p.AppID, Priority: p.Priority, Expiration: p.Expiration, UserID: p.UserID, Body: l.Body,
+		rest: unlisted{empty: p.Flags &^ (deadletter.Given(p) | amqp.FlagHeaders | amqp.FlagTimestamp), clusterID: p.ClusterID, firstUser: l.User},
+	}
+	if p.DeliveryMode != persistent {
+		d.Transient, d.rest.transientMode = true, p.DeliveryMode
+	}
+	if len(p.Headers) > 0 {
+		d.Headers = amqpconv.ClientTable(p.Headers)
 	}
 	for _, a := range l.History {
 		d.History = append(d.History, FailedAttempt(a))
@@ -77,33 +122,62 @@ func (d *DeadLetters) Export(ctx context.Context, f Filter, w io.Writer) (Report
 	return report, out.Flush()
 }
 
-// Import publishes dead letters from an Export to this queue. If one of them is invalid, the error
-// says which; those before it have been imported.
+// ReadDeadLetters returns the dead letters of an Export, and checks them as Import does. If there is
+// an error, it comes last, with a zero DeadLetter.
+func ReadDeadLetters(r io.Reader) iter.Seq2[DeadLetter, error] {
+	return func(yield func(DeadLetter, error) bool) {
+		n := 0
+		for l, err := range letter.File(r) {
+			if n++; err == nil {
+				_, err = letter.Publishing(&l, l.Stored(), letter.Odd{})
+			}
+			if err != nil {
+				yield(DeadLetter{}, importError(n, err))
+				return
+			}
+			if !yield(deadLetterOf(&l), nil) {
+				return
+			}
+		}
+	}
+}
+
+func importError(n int, err error) error {
+	return fmt.Errorf("reliable: dead letter %d of the import: %w", n, err)
+}
+
+// Import publishes dead letters from an Export to this queue. If one of them is invalid, or the queue
+// does not store it, the error says which; those before it have been imported.
 func (d *DeadLetters) Import(ctx context.Context, r io.Reader) (Report, error) {
 	var report Report
-	_, copies, err := d.client.consumeLink(ctx)
+	to, err := d.openTarget(ctx)
 	if err != nil {
 		return report, err
 	}
-	decoder := json.NewDecoder(r)
-	for line := 1; ; line++ {
-		var dead DeadLetter
-		err := decoder.Decode(&dead)
-		if errors.Is(err, io.EOF) {
-			return report, nil
-		}
-		report.Scanned++
-		if err != nil {
-			return report, fmt.Errorf("reliable: dead letter %d of the import: %w", line, err)
-		}
-		m := &sender.Message{Key: d.queue, Publishing: dead.letter().Stored()}
-		if err := headers.CheckOurs(m.Key, &m.Publishing); err != nil {
-			return report, fmt.Errorf("reliable: dead letter %d of the import: %w", line, err)
+	defer to.close()
+	for dead, err := range ReadDeadLetters(r) {
+		if report.Scanned++; err != nil {
+			return report, err
 		}
 		report.Matched++
-		if err := copies.Publish(ctx, m); err != nil {
-			return report, fmt.Errorf("reliable: dead letter %d of the import: %w", line, err)
+		if err := to.store(ctx, &dead, d.queue); err != nil {
+			return report, importError(report.Scanned, err)
 		}
 		report.Done++
 	}
+	return report, nil
+}
+
+// store puts a dead letter into a queue of dead letters.
+func (t *letterTarget) store(ctx context.Context, d *DeadLetter, queue string) error {
+	l, err := d.letter()
+	if err != nil {
+		return err
+	}
+	c := mover.Copy{To: mover.Route{Key: queue}, Again: true}
+	if c.Message, err = letter.Publishing(l, l.Stored(), letter.Odd{}); err != nil {
+		return err
+	}
+	t.adapt(&c)
+	return t.publish(ctx, 0, []mover.Copy{c})[0]
 }

@@ -2,16 +2,14 @@ package reliable
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
-	"strings"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/warrenmq/warren/internal/core/deadletter"
 	"github.com/warrenmq/warren/reliable/internal/browse"
 	"github.com/warrenmq/warren/reliable/internal/letter"
 )
@@ -33,8 +31,8 @@ type DeadLetter struct {
 	Attempts   int // number of attempts; 0 if only the server knows
 	Generation int // how often the message was redriven before
 	History    []FailedAttempt
-	// Duplicate means that the same message, with the same attempt and the same body, is also
-	// further ahead in the queue. That happens if a connection was lost before the dead letter was
+	// Duplicate means that the same message, with the same id, route, properties, headers, body and
+	// attempt, is also further ahead in the queue. That happens if a connection was lost before the dead letter was
 	// confirmed, so that it was sent again. Redrive sends only one of them.
 	Duplicate bool
 
@@ -44,13 +42,19 @@ type DeadLetter struct {
 	CorrelationID, ReplyTo       string
 	AppID                        string
 	Priority                     uint8
+	Transient                    bool // its delivery mode is not persistent
+	// Expiration and UserID are the properties that the message has in its dead-letter queue. It loses
+	// its expiration when it dies.
+	Expiration, UserID string
 	// Headers are the headers that the publisher set.
 	Headers amqp.Table
 	Body    []byte
+
+	rest unlisted
 }
 
 // ReasonNoQueue is the reason of a message whose work queue did not exist.
-const ReasonNoQueue = "no-queue"
+const ReasonNoQueue = deadletter.ReasonNoQueue
 
 // FailedAttempt is one of the last attempts of a dead letter.
 type FailedAttempt struct {
@@ -68,24 +72,21 @@ type Filter struct {
 	Type          string
 	ErrorContains string
 	MinAttempts   int
-	DiedAfter     time.Time
-	DiedBefore    time.Time
-	Match         func(*DeadLetter) bool
+	// DiedAfter and DiedBefore bound the time of death or, if that is unknown, of publishing. A dead
+	// letter without either matches neither.
+	DiedAfter  time.Time
+	DiedBefore time.Time
+	Match      func(*DeadLetter) bool
 }
 
-func (f *Filter) matches(d *DeadLetter) bool {
-	switch {
-	case len(f.IDs) > 0 && !slices.Contains(f.IDs, d.ID),
-		f.Reason != "" && f.Reason != d.Reason,
-		f.Queue != "" && f.Queue != d.Queue,
-		f.Type != "" && f.Type != d.Type,
-		!strings.Contains(d.Error, f.ErrorContains),
-		d.Attempts < f.MinAttempts,
-		!f.DiedAfter.IsZero() && !d.Died.After(f.DiedAfter),
-		!f.DiedBefore.IsZero() && !d.Died.Before(f.DiedBefore):
-		return false
+// Matches reports whether the filter selects a dead letter, such as one of ReadDeadLetters.
+func (f *Filter) Matches(d *DeadLetter) bool {
+	rule := deadletter.Filter{IDs: f.IDs, Reason: f.Reason, Queue: f.Queue, Type: f.Type, ErrorContains: f.ErrorContains,
+		MinAttempts: f.MinAttempts, Until: f.DiedBefore}
+	if !f.DiedAfter.IsZero() {
+		rule.Since = f.DiedAfter.Add(time.Nanosecond)
 	}
-	return f.Match == nil || f.Match(d)
+	return rule.Matches(d.withoutHeaders()) && (f.Match == nil || f.Match(d))
 }
 
 // DeadLetters is a queue of dead letters. Client.DeadLetters returns one.
@@ -93,11 +94,13 @@ type DeadLetters struct {
 	client  *Client
 	queue   string
 	without bool // a queue that does not exist counts as empty
+	ours    bool // this package declares the queue
+	warn    func(string)
 }
 
 // DeadLetters returns the dead letters of a work queue.
 func (c *Client) DeadLetters(of Queue) *DeadLetters {
-	return &DeadLetters{client: c, queue: of.DeadLetterQueue()}
+	return &DeadLetters{client: c, queue: of.DeadLetterQueue(), ours: !c.config.Passive}
 }
 
 // DeadLettersIn returns the dead letters in any queue, even one that this package has not declared.
@@ -108,28 +111,27 @@ func (c *Client) DeadLettersIn(queue string) *DeadLetters {
 // Lost returns the messages whose work queue did not exist when they should have been moved to it,
 // for example after a delay. It is empty as long as no queue has been declared.
 func (c *Client) Lost() *DeadLetters {
-	return &DeadLetters{client: c, queue: c.networkOf(c.queues).Lost(), without: true}
+	return &DeadLetters{client: c, queue: c.networkOf(c.queues).Lost(), without: true, ours: !c.config.Passive}
 }
 
 // Name returns the name of the dead-letter queue.
 func (d *DeadLetters) Name() string { return d.queue }
 
+// OnWarning returns the same dead letters with a function for the warnings of Redrive and Import,
+// which otherwise go to the client's logger. A warning says what a message will not keep at this
+// broker. It comes before the first such message is sent, also in a dry run, and only once.
+func (d *DeadLetters) OnWarning(warn func(text string)) *DeadLetters {
+	with := *d
+	with.warn = warn
+	return &with
+}
+
 // held is a dead letter that was taken from its queue and has not been given back yet.
 type held struct {
 	DeadLetter
-	same identity
-	ack  func() error // removes the message from its queue
-}
-
-// identity is what duplicates have in common.
-type identity struct {
-	id, queue            string
-	generation, attempts int
-	body                 [sha256.Size]byte
-}
-
-func (d *DeadLetter) identity() identity {
-	return identity{d.ID, d.Queue, d.Generation, d.Attempts, sha256.Sum256(d.Body)}
+	odd  letter.Odd
+	same deadletter.Identity // zero if it has no id
+	from *browse.Message
 }
 
 // visitor looks at dead letters. finish is called once, after the last call of look.
@@ -142,15 +144,15 @@ type visitor interface {
 type reader struct {
 	visitor
 	queue string
-	seen  map[identity]bool
+	seen  map[deadletter.Identity]bool
 }
 
 func (r *reader) Look(ctx context.Context, m *browse.Message) (more bool, err error) {
-	h := &held{DeadLetter: deadLetterOf(letter.Read(r.queue, m.Delivery)), ack: m.Ack}
-	if h.ID != "" {
-		h.same = h.identity()
-		h.Duplicate = r.seen[h.same]
-		r.seen[h.same] = true
+	l, odd := letter.Read(r.queue, m.Delivery)
+	h := &held{DeadLetter: deadLetterOf(&l), odd: odd, from: m}
+	if same, ok := l.Identity(); ok {
+		h.same, h.Duplicate = same, r.seen[same]
+		r.seen[same] = true
 	}
 	return r.look(ctx, h)
 }
@@ -168,7 +170,8 @@ func (d *DeadLetters) visit(ctx context.Context, v visitor) error {
 	if err != nil {
 		return fmt.Errorf("reliable: dead letters in %q: %w", d.queue, err)
 	}
-	err = browse.Queue(ctx, conn, d.queue, d.client.server.SettleTime(), &reader{v, d.queue, map[identity]bool{}})
+	how := browse.Options{Settle: d.client.server.SettleTime(), ExactCount: d.client.server.CountsExactly(), NotAutoDelete: d.ours}
+	err = browse.Queue(ctx, conn, d.queue, how, &reader{v, d.queue, map[deadletter.Identity]bool{}})
 	if refused, ok := errors.AsType[*amqp.Error](err); ok && refused.Code == amqp.NotFound && d.without {
 		return nil
 	}
@@ -205,7 +208,7 @@ type scan struct {
 }
 
 func (s *scan) look(_ context.Context, h *held) (bool, error) {
-	if s.filter.matches(&h.DeadLetter) && !s.yield(h.DeadLetter, nil) {
+	if s.filter.Matches(&h.DeadLetter) && !s.yield(h.DeadLetter, nil) {
 		s.stopped = true
 	}
 	return !s.stopped, nil

@@ -5,6 +5,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/warrenmq/warren/internal/mover"
 	"github.com/warrenmq/warren/reliable/internal/headers"
 )
 
@@ -55,6 +56,7 @@ type Delivery struct {
 	Raw []byte
 
 	message *amqp.Delivery
+	exact   any // the value of mover.ExactHeader, which handlers do not see
 }
 
 // Message is a Delivery with its decoded body.
@@ -71,6 +73,9 @@ func newDelivery(queue string, d *amqp.Delivery) *Delivery {
 		Headers: d.Headers, Raw: d.Body, message: d,
 	}
 	if len(d.Headers) > 0 {
+		if m.exact = d.Headers[mover.ExactHeader]; m.exact != nil {
+			delete(d.Headers, mover.ExactHeader)
+		}
 		m.readHeaders()
 	}
 	return m
@@ -83,8 +88,15 @@ func (m *Delivery) readHeaders() {
 }
 
 // copyOf returns a message with the same id, body and properties as d, to be published in its
-// place.
-func copyOf(d *Delivery) amqp.Publishing { return headers.Copy(d.message, d.Exchange, d.Key) }
+// place. Its expiration and CC depend on its way, so they are left to the caller.
+func copyOf(d *Delivery) amqp.Publishing {
+	m := headers.Copy(d.message, d.Exchange, d.Key)
+	m.DeliveryMode, m.UserId = d.message.DeliveryMode, d.message.UserId
+	if d.exact != nil {
+		m.Headers[mover.ExactHeader] = d.exact
+	}
+	return m
+}
 
 // recordFailure writes the error of an attempt into the headers of a copy.
 func recordFailure(h amqp.Table, d *Delivery, err error, now time.Time) {

@@ -59,7 +59,7 @@ const (
 	OutcomeSnoozed    Outcome = "snoozed"
 	OutcomeGivenBack  Outcome = "given-back"
 	OutcomeDuplicate  Outcome = "duplicate"
-	OutcomeRejected   Outcome = "rejected" // the broker did not accept the copy, so the message was rejected
+	OutcomeRejected   Outcome = "rejected" // the broker does not allow the copy, so the message was rejected
 	OutcomeUnsettled  Outcome = "unsettled"
 )
 

@@ -118,7 +118,10 @@ func (c *Consumer) inProcess(sub *subscription.Subscription, next decision) bool
 // again returns the delivery for the next in-process attempt.
 func again(d *Delivery, err error, now time.Time) *Delivery {
 	next := *d
-	next.Headers = copyOf(d).Headers
+	next.Headers = headers.Copy(d.message, d.Exchange, d.Key).Headers
+	if cc, has := d.Headers["CC"]; has {
+		next.Headers["CC"] = cc
+	}
 	recordFailure(next.Headers, d, err, now)
 	next.Headers[headers.Attempt] = int64(d.Attempt + 1)
 	message := *d.message

@@ -2,12 +2,17 @@ package reliable
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/internal/core/deadletter"
+	"github.com/warrenmq/warren/internal/mover"
 	"github.com/warrenmq/warren/reliable/internal/ending"
 	"github.com/warrenmq/warren/reliable/internal/headers"
-	"github.com/warrenmq/warren/reliable/internal/sender"
+	"github.com/warrenmq/warren/reliable/internal/letter"
 )
 
 // RedriveOptions configure Redrive. The zero value sends each dead letter back to its work queue,
@@ -31,8 +36,8 @@ type RedriveOptions struct {
 	// handled the old ids.
 	NewIDs bool
 	// Duplicates also sends the dead letters that are marked as Duplicate. Otherwise only the first
-	// of them is sent, and the others are removed after its confirm. Messages that only have the
-	// same id are not duplicates: the publisher may have used the id for two different messages, or
+	// of them is sent, and the others are removed after its confirm. Messages that differ in
+	// anything but their death are not duplicates: the publisher may have used the id for two different messages, or
 	// the message was a dead letter before.
 	Duplicates bool
 	// Edit can change the body, headers and other properties of each message before it is sent, and
@@ -74,83 +79,83 @@ func (r *Report) failed(id string, err error) {
 }
 
 // Redrive sends the dead letters that the filter selects back to their work queues, and removes
-// each one after the broker has confirmed the new message. Body, properties and headers are those
-// of the original message. Consumers of this package also see its original exchange and key. If the
+// each one after a queue has stored the new message. Body, properties and headers are those of the
+// original message. On WarrenMQ, all consumers see its original exchange and key, and deduplication
+// lets it pass. On other brokers only consumers of this package see them; see OnWarning. If the
 // program dies in between, a message can be in both queues, with the same id.
 //
-// The error says why Redrive stopped early. Messages that could not be sent are counted in the
-// Report.
+// The error says why Redrive stopped early. Messages that could not be sent stay, and are counted in
+// the Report.
 func (d *DeadLetters) Redrive(ctx context.Context, f Filter, o RedriveOptions) (Report, error) {
-	_, copies, err := d.client.consumeLink(ctx)
+	target, err := d.openTarget(ctx)
 	if err != nil {
 		return Report{}, err
 	}
-	r := &redrive{client: d.client, copies: copies, filter: f, options: o, begun: time.Now(), back: map[identity]bool{}}
-	err = d.visit(ctx, r)
+	defer target.close()
+	r := &redrive{target: target, filter: f, options: o, begun: time.Now(), back: map[deadletter.Identity]bool{}, forbidden: map[mover.Route]bool{}}
+	if err = d.visit(ctx, r); err == nil && len(r.open) > 0 {
+		err = context.Cause(ctx) // it has ended before the last ones were sent
+	}
 	return r.report, err
 }
 
 // redrive is the visitor of Redrive.
 type redrive struct {
-	client  *Client
-	copies  *sender.Sender
-	filter  Filter
-	options RedriveOptions
-	begun   time.Time
-	open    []sentBack
-	back    map[identity]bool // messages that were sent
-	report  Report
+	target    *letterTarget
+	filter    Filter
+	options   RedriveOptions
+	begun     time.Time
+	open      []*returning
+	back      map[deadletter.Identity]bool // messages that were sent
+	forbidden map[mover.Route]bool         // routes that the broker does not let this user show to consumers
+	report    Report
 }
 
-// sentBack is a dead letter that was sent and is not confirmed yet.
-type sentBack struct {
-	h *held
-	m *sender.Message
+// returning is a dead letter that is about to be sent.
+type returning struct {
+	*held
+	id     string // before any edit
+	edited *deadletter.Letter
+	copy   mover.Copy
 }
 
 func (v *redrive) look(ctx context.Context, h *held) (bool, error) {
 	v.report.Scanned++
-	if !v.filter.matches(&h.DeadLetter) {
+	if !v.filter.Matches(&h.DeadLetter) {
 		return true, nil
 	}
 	v.report.Matched++
 	if h.Duplicate && !v.options.Duplicates {
-		if v.settle(ctx); v.back[h.same] {
+		if v.send(ctx); v.back[h.same] {
 			v.report.Duplicates++
 			if v.options.DryRun {
 				return true, nil
 			}
-			return true, h.ack()
+			return true, h.from.Ack()
 		}
 	}
-	id := h.ID
-	m, err := v.client.redriven(&h.DeadLetter, &v.options)
-	switch {
+	out := &returning{held: h, id: h.ID}
+	switch err := v.prepare(out); {
 	case err != nil:
-		v.report.failed(id, err)
+		v.report.failed(out.id, err)
 		return true, nil
 	case v.options.DryRun:
 		v.report.Done++
 		v.back[h.same] = true
 		return v.more(), nil
 	}
-	if rate := v.options.PerSecond; rate > 0 {
-		if len(v.open) > 0 { // at a low rate, do not delay the removal of confirmed messages
-			v.settle(ctx)
-		}
+	rate := v.options.PerSecond
+	if rate > 0 {
 		sent := v.report.Done + v.report.Failed
 		if err := ending.SleepUntil(ctx, v.begun.Add(time.Duration(float64(sent)/rate*float64(time.Second)))); err != nil {
 			return false, err
 		}
 	}
-	if err := v.copies.Submit(ctx, m); err != nil {
-		return false, err
+	v.open = append(v.open, out)
+	if rate > 0 || len(v.open) == redriveWindow || !v.more() {
+		v.send(ctx)
 	}
-	v.open = append(v.open, sentBack{h, m})
-	if len(v.open) == redriveWindow || !v.more() {
-		v.settle(ctx)
-	}
-	return v.more(), nil
+	return v.more(), v.target.lost()
 }
 
 // more reports whether the limit allows another message.
@@ -158,30 +163,49 @@ func (v *redrive) more() bool {
 	return v.options.Limit == 0 || v.report.Done+len(v.open) < v.options.Limit
 }
 
-// finish waits for the remaining confirms.
-func (v *redrive) finish(ctx context.Context) { v.settle(ctx) }
+// finish sends the rest.
+func (v *redrive) finish(ctx context.Context) { v.send(ctx) }
 
-// settle waits for confirms, and removes the confirmed dead letters from their queue.
-func (v *redrive) settle(ctx context.Context) {
-	ctx, cancel := ending.Outlasting(ctx, v.options.Grace)
-	defer cancel()
-	for _, s := range v.open {
-		err := s.m.Wait(ctx, failure)
-		if err == nil {
-			err = s.h.ack()
+// send publishes the open dead letters, and removes those from their queue that another has stored.
+func (v *redrive) send(ctx context.Context) {
+	for len(v.open) > 0 && ctx.Err() == nil && !v.open[0].from.Lost() {
+		batch := v.open
+		v.open = nil
+		copies := make([]mover.Copy, len(batch))
+		for i, out := range batch {
+			copies[i] = out.copy
 		}
-		if err != nil {
-			v.report.failed(s.h.ID, err)
-		} else {
-			v.report.Done++
-			v.back[s.h.same] = true
+		for i, err := range v.target.publish(ctx, v.options.Grace, copies) {
+			v.conclude(batch[i], err)
 		}
 	}
-	v.open = v.open[:0]
 }
 
-// redriven makes the message that sends a dead letter back.
-func (c *Client) redriven(d *DeadLetter, o *RedriveOptions) (m *sender.Message, err error) {
+// conclude acts on the outcome of a copy.
+func (v *redrive) conclude(out *returning, err error) {
+	said, closed := errors.AsType[*amqp.Error](err)
+	if seen := *out.copy.Seen; closed && said.Code == amqp.AccessRefused && v.target.extended && seen != out.copy.To {
+		// Showing a route takes the right to publish there. Sending to a queue does not.
+		v.forbidden[seen] = true
+		if err = v.address(out); err == nil {
+			v.open = append(v.open, out)
+			return
+		}
+	}
+	if err == nil {
+		err = out.from.Ack()
+	}
+	if err != nil {
+		v.report.failed(out.id, err)
+		return
+	}
+	v.report.Done++
+	v.back[out.same] = true
+}
+
+// prepare edits a dead letter, and makes the copy that sends it back.
+func (v *redrive) prepare(out *returning) (err error) {
+	o, d := &v.options, &out.DeadLetter
 	if o.Edit != nil {
 		defer func() {
 			if v := recover(); v != nil {
@@ -190,20 +214,42 @@ func (c *Client) redriven(d *DeadLetter, o *RedriveOptions) (m *sender.Message, 
 		}()
 		o.Edit(d)
 	}
-	p := d.letter().Redriven(o.KeepAttempts)
-	if o.NewIDs {
-		p.MessageId = c.ids.New(c.config.Clock.Now())
+	if c := v.target.client; o.NewIDs {
+		d.ID = c.ids.New(c.config.Clock.Now())
 	}
-	m = &sender.Message{Key: d.Queue, Publishing: p}
+	if out.edited, err = d.letter(); err != nil {
+		return err
+	}
+	return v.address(out)
+}
+
+// address makes the copy of an edited dead letter.
+func (v *redrive) address(out *returning) (err error) {
+	l, o := out.edited, &v.options
+	origin := mover.Route{Exchange: l.Exchange, Key: l.Key}
+	c := mover.Copy{To: mover.Route{Key: l.Queue}, Seen: &origin, Again: true}
 	switch {
 	case o.To != "":
-		m.Key = o.To
+		c.To.Key = o.To
 	case o.ToOrigin:
-		m.Exchange, m.Key = d.Exchange, d.Key
-	case d.Queue == "":
-		return nil, errNoOrigin
+		c.To = origin
+	case l.Queue == "":
+		return errNoOrigin
 	}
-	return m, headers.CheckOurs(m.Key, &m.Publishing)
+	keepsRoute := v.target.extended && !v.forbidden[origin]
+	if c.Message, err = letter.Publishing(l, l.Redriven(deadletter.RedriveOptions{KeepAttempts: o.KeepAttempts, KeepsRoute: keepsRoute}), out.odd); err != nil {
+		return err
+	}
+	if v.forbidden[origin] {
+		v.target.warn(warnForbidden)
+		c.Seen = &mover.Route{Key: c.To.Key}
+	}
+	if _, had := l.Properties.Headers.Get("CC"); had && !keepsRoute {
+		v.target.warn(warnCC)
+	}
+	v.target.adapt(&c)
+	out.copy = c
+	return headers.CheckOurs(c.To.Key, &c.Message) // the key may be the caller's
 }
 
 // PurgeOptions configure Purge. The zero value removes all dead letters that the filter selects.
@@ -212,8 +258,8 @@ type PurgeOptions struct {
 	Limit  int  // the largest number of messages to remove; 0 means no limit
 }
 
-// Purge deletes the dead letters that the filter selects. That can include messages that arrive
-// while it runs.
+// Purge deletes the dead letters that the filter selects. On RabbitMQ, that can include messages
+// that arrive while it runs.
 func (d *DeadLetters) Purge(ctx context.Context, f Filter, o PurgeOptions) (Report, error) {
 	p := &purge{filter: f, options: o}
 	err := d.visit(ctx, p)
@@ -229,12 +275,12 @@ type purge struct {
 
 func (p *purge) look(_ context.Context, h *held) (bool, error) {
 	p.report.Scanned++
-	if !p.filter.matches(&h.DeadLetter) {
+	if !p.filter.Matches(&h.DeadLetter) {
 		return true, nil
 	}
 	p.report.Matched++
 	if !p.options.DryRun {
-		if err := h.ack(); err != nil {
+		if err := h.from.Ack(); err != nil {
 			return false, err
 		}
 	}

@@ -4,15 +4,9 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
-)
 
-// ofToolkit reports whether an exchange or a queue belongs to the delay network that
-// package reliable's work queues share, in any namespace. Its levels dead-letter on
-// purpose, to the next level and to work queues.
-func ofToolkit(name string) bool {
-	return strings.HasPrefix(name, "wrn.v1") || strings.Contains(name, ".wrn.v1")
-}
+	"github.com/warrenmq/warren/internal/core/deadletter"
+)
 
 // DeadLetterQueue is a queue in which dead letters end up.
 type DeadLetterQueue struct {
@@ -62,7 +56,7 @@ func deadLetterQueues(queues []Queue, exchanges []Exchange, bindings []Binding) 
 			sources[place{q.VHost, parking}] = append(sources[place{q.VHost, parking}], q.Name)
 		}
 		exchange, has := q.Argument("x-dead-letter-exchange").(string)
-		if !has || ofToolkit(q.Name) {
+		if !has || deadletter.InDelayNetwork(q.Name) { // its levels dead-letter on purpose
 			continue
 		}
 		at := place{q.VHost, q.Name}
@@ -77,7 +71,7 @@ func deadLetterQueues(queues []Queue, exchanges []Exchange, bindings []Binding) 
 	for i := range queues {
 		q := &queues[i]
 		at := place{q.VHost, q.Name}
-		lost := ofToolkit(q.Name) && strings.HasSuffix(q.Name, ".lost")
+		lost := deadletter.InDelayNetwork(q.Name) && !deadletter.IsDelayQueue(q.Name)
 		if !lost && (len(sources[at]) == 0 || leadsTo(targets, at, at)) {
 			continue
 		}

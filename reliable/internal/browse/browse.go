@@ -38,6 +38,9 @@ func (m *Message) Ack() error {
 	return nil
 }
 
+// Lost reports whether the message is back in its queue, because the channel has ended.
+func (m *Message) Lost() bool { return m.walk.ch.IsClosed() }
+
 // openTags are the delivery tags of messages that are taken and not settled.
 type openTags map[uint64]bool
 
@@ -51,25 +54,47 @@ func (o openTags) last(most uint64) (last uint64) {
 	return last
 }
 
+// Options say what the caller knows about the server and the queue.
+type Options struct {
+	Settle        time.Duration // how long to wait before the channel is closed
+	ExactCount    bool          // the queue reports no fewer messages than it has
+	NotAutoDelete bool          // the queue is certain to outlast its last consumer
+}
+
 // Queue takes the messages that are in a queue now, shows them to v one after the other, and
 // finally gives back those that v has not acknowledged. All messages stay taken until then, so none
-// is delivered twice. Before Queue closes its channel, it waits for the duration settle.
-func Queue(ctx context.Context, conn *link.Conn, queue string, settle time.Duration, v Visitor) error {
+// is delivered twice. If it returns nil, the server has got all acknowledgements.
+func Queue(ctx context.Context, conn *link.Conn, queue string, o Options, v Visitor) (err error) {
 	ch, q, err := open(ctx, conn, queue)
 	if err != nil {
 		return err
 	}
-	defer bounded(ctx, ch.Close) // gives back all unsettled messages
-	w := &walk{queue: queue, ch: ch, expected: q.Messages, visitor: v, open: openTags{}}
+	w := &walk{queue: queue, ch: ch, expected: q.Messages, most: q.Messages + scanSlack, visitor: v, open: openTags{}}
 	defer func() {
-		w.giveBack()
-		time.Sleep(settle)
+		time.Sleep(o.Settle)
+		if ch.IsClosed() {
+			err = cmp.Or(err, error(amqp.ErrClosed))
+		}
+		err = cmp.Or(err, bounded(ctx, ch.Close))
 	}()
+	if o.ExactCount {
+		w.most = q.Messages
+	}
+	giveBack, take := w.giveBack, w.consume
+	if w.most == 0 || !o.NotAutoDelete && !outlastsConsumers(ctx, conn, queue) {
+		giveBack, take = func() { w.giveBackPolled(ctx) }, w.poll
+	}
+	defer giveBack()
 	defer v.Finish(ctx)
+	return take(ctx)
+}
+
+// consume takes the messages with one consumer after the other.
+func (w *walk) consume(ctx context.Context) error {
 	for n := 1; ; n++ {
 		tag := fmt.Sprintf("scan-%d", n)
 		more, err := w.batch(ctx, tag)
-		cerr := bounded(ctx, func() error { return ch.Cancel(tag, false) }) // cancel first, or the consumer would get the messages again that are given back
+		cerr := bounded(ctx, func() error { return w.ch.Cancel(tag, false) }) // cancel first, or the consumer would get the messages again that are given back
 		w.ends = append(w.ends, w.newest)
 		if err = cmp.Or(err, cerr); err != nil || !more {
 			return err
@@ -126,6 +151,7 @@ type walk struct {
 	queue    string
 	ch       *amqp.Channel
 	expected int // number of messages that the queue reported
+	most     int // how many to look at
 	taken    int
 	visitor  Visitor
 	open     openTags
@@ -221,5 +247,5 @@ func (w *walk) look(ctx context.Context, raw *amqp.Delivery) (more bool, err err
 	w.newest = raw.DeliveryTag
 	w.taken++
 	more, err = w.visitor.Look(ctx, &Message{raw, w})
-	return more && w.taken < w.expected+scanSlack, err
+	return more && w.taken < w.most, err
 }

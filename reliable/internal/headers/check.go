@@ -86,6 +86,9 @@ func Check(key string, m *amqp.Publishing) error {
 	if err := CheckOurs(key, m); err != nil {
 		return err
 	}
+	if m.Priority > 9 {
+		return fmt.Errorf("reliable: the priority is %d, it has to be 0 to 9", m.Priority)
+	}
 	for name := range m.Headers {
 		if strings.HasPrefix(name, prefix) {
 			return fmt.Errorf("reliable: header %q: names that begin with wrn- belong to this package", name)
@@ -94,17 +97,16 @@ func Check(key string, m *amqp.Publishing) error {
 	return nil
 }
 
-// CheckOurs is Check for messages that have headers of the toolkit.
+// CheckOurs is Check for copies. They have headers of the toolkit, and any priority that their
+// publisher has chosen.
 func CheckOurs(key string, m *amqp.Publishing) error {
 	for _, field := range [...]struct{ name, value string }{
 		{"routing key", key}, {"message id", m.MessageId}, {"type", m.Type}, {"content type", m.ContentType}, {"correlation id", m.CorrelationId},
+		{"content encoding", m.ContentEncoding}, {"reply-to", m.ReplyTo}, {"app id", m.AppId}, {"expiration", m.Expiration}, {"user id", m.UserId},
 	} {
 		if len(field.value) > topology.MaxShortString {
 			return fmt.Errorf("reliable: the %s has %d bytes, at most %d are possible", field.name, len(field.value), topology.MaxShortString)
 		}
-	}
-	if m.Priority > 9 {
-		return fmt.Errorf("reliable: the priority is %d, it has to be 0 to 9", m.Priority)
 	}
 	if len(m.Headers) == 0 {
 		return nil

@@ -1,5 +1,5 @@
-// Package headers reads and writes the headers that a message carries through retries and dead
-// letters, and refuses messages that AMQP cannot express.
+// Package headers reads and writes the headers that a message carries through retries into its dead
+// letter, and refuses messages that AMQP cannot express.
 //
 // What must hold: no header here begins with "x-", because those belong to the server. A copy
 // contains none of the server's headers: if a server found its own x-death in a message, it would

@@ -1,30 +1,32 @@
 package headers
 
 import (
-	"maps"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/warrenmq/warren/reliable/internal/topology"
+	"github.com/warrenmq/warren/internal/core/deadletter"
 )
 
-// These are the headers that the toolkit adds to a message. None begins with "x-", because those
-// belong to the server, and some servers ignore them in messages from clients.
+// These are the headers that the toolkit adds to a message. Package deadletter describes them.
 const (
-	Attempt     = "wrn-attempt"      // int64, number of this copy's attempt
-	Generation  = "wrn-generation"   // int64, how often the message was redriven
-	Exchange    = "wrn-exchange"     // exchange to which it was first published
-	Key         = "wrn-key"          // routing key with which it was first published
-	FirstFailed = "wrn-first-failed" // RFC 3339
-	Error       = "wrn-error"        // of the latest attempt
-	History     = "wrn-history"      // the last attempts that failed, a list of tables
-	Queue       = "wrn-queue"        // the work queue; in dead letters
-	Reason      = "wrn-reason"       // in dead letters
-	Died        = "wrn-died"         // RFC 3339; in dead letters
+	Attempt     = deadletter.HeaderAttempt
+	Generation  = deadletter.HeaderGeneration
+	Exchange    = deadletter.HeaderExchange
+	Key         = deadletter.HeaderKey
+	UserID      = deadletter.HeaderUserID
+	FirstFailed = deadletter.HeaderFirstFailed
+	Error       = deadletter.HeaderError
+	History     = deadletter.HeaderHistory
+	Queue       = deadletter.HeaderQueue
+	Reason      = deadletter.HeaderReason
+	Died        = deadletter.HeaderDied
 )
+
+// Deduplication is the header by which brokers recognize duplicates.
+const Deduplication = "x-deduplication-header"
 
 const (
 	maxErrorBytes   = 4 << 10
@@ -33,7 +35,7 @@ const (
 )
 
 // prefix is the prefix of the toolkit's headers.
-const prefix = "wrn-"
+const prefix = deadletter.Prefix
 
 // Progress is what the headers say about a message that is to be handled.
 type Progress struct {
@@ -57,7 +59,7 @@ func Read(h amqp.Table, p Progress, queue string) Progress {
 	}
 	if key, ok := h[Key].(string); ok {
 		p.Key = key
-	} else if topology.InNetwork(p.Exchange) {
+	} else if deadletter.InDelayNetwork(p.Exchange) {
 		// It was published to this queue with a delay.
 		p.Exchange, p.Key = "", queue
 	}
@@ -85,24 +87,18 @@ func Time(h amqp.Table, name string) time.Time {
 // Stamp writes a time in the form that Time reads.
 func Stamp(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
-// serverHeader reports whether the server makes or interprets a header, so that it must not be
-// copied. If a server finds its own x-death in a message, it takes the copy for a cycle and drops
-// it.
-func serverHeader(name string) bool {
-	switch name {
-	case "x-death", "x-delay", "x-delivery-count", "x-acquired-count", "CC", "BCC":
-		return true
-	}
-	return strings.HasPrefix(name, "x-first-death-") || strings.HasPrefix(name, "x-last-death-")
+// steers reports whether the server makes a header, or would route or delay a copy by it.
+func steers(name string) bool {
+	return deadletter.ServerHeader(name) || name == "CC" || name == "x-delay"
 }
 
 // Copy returns a message with the same id, body and properties as m, to be published in its place.
-// exchange and key are those with which m was published. The copy has no expiration, and no user
-// id, which would have to be the user of this connection.
+// exchange and key are those with which m was published. The copy is safe on any way: it is
+// persistent, and has no expiration, user id or CC.
 func Copy(m *amqp.Delivery, exchange, key string) amqp.Publishing {
 	headers := make(amqp.Table, len(m.Headers)+6)
 	for name, value := range m.Headers {
-		if !serverHeader(name) {
+		if !steers(name) {
 			headers[name] = value
 		}
 	}
@@ -155,14 +151,4 @@ func clip(text string, limit int) string {
 		cut--
 	}
 	return text[:cut] + mark
-}
-
-// WithoutOurs returns the headers that the publisher of a message has set.
-func WithoutOurs(headers amqp.Table) amqp.Table {
-	own := maps.Clone(headers)
-	maps.DeleteFunc(own, func(name string, _ any) bool { return strings.HasPrefix(name, prefix) || serverHeader(name) })
-	if len(own) == 0 {
-		return nil
-	}
-	return own
 }

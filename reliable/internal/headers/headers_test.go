@@ -36,7 +36,7 @@ func TestFailuresFit(t *testing.T) {
 }
 
 // A copy has what its publisher set and where it was published, and nothing of the
-// server's; what is left without ours is what the publisher set.
+// server's.
 func TestCopy(t *testing.T) {
 	d := &amqp.Delivery{MessageId: "7", Expiration: "1000", UserId: "guest", Headers: amqp.Table{
 		"own": "1", "x-own": "2", "x-death": []any{amqp.Table{}}, "x-first-death-queue": "q", "x-delivery-count": int64(3), "CC": []any{"r"},
@@ -55,8 +55,8 @@ func TestCopy(t *testing.T) {
 	if again.Headers[Exchange] != "events" || again.Headers[Key] != "a.b" {
 		t.Errorf("headers of the second copy: %v", again.Headers)
 	}
-	if own := WithoutOurs(again.Headers); len(own) != 2 {
-		t.Errorf("its publisher's: %v", own)
+	if len(again.Headers) != 4 {
+		t.Errorf("headers of the second copy: %v", again.Headers)
 	}
 	if len(d.Headers) != 6 {
 		t.Errorf("the original was changed: %v", d.Headers)
@@ -72,7 +72,7 @@ func TestCheck(t *testing.T) {
 	}{
 		"a long key":         {long, amqp.Publishing{}, false},
 		"a long id":          {"", amqp.Publishing{MessageId: long}, false},
-		"a priority":         {"", amqp.Publishing{Priority: 10}, false},
+		"a priority":         {"", amqp.Publishing{Priority: 10}, true},
 		"a header of ours":   {"", amqp.Publishing{Headers: amqp.Table{Attempt: int64(1)}}, true},
 		"a type":             {"", amqp.Publishing{Headers: amqp.Table{"a": struct{}{}}}, false},
 		"large headers":      {"", amqp.Publishing{Headers: amqp.Table{"a": strings.Repeat("x", maxHeaderBytes)}}, false},

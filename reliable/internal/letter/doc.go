@@ -1,10 +1,7 @@
-// Package letter converts dead letters between three forms: the message in the dead-letter queue, a
-// line of a file, and the original message.
+// Package letter connects the rules of package deadletter to the client library and to files.
 //
-// What must hold: a letter that is written to a file and read back is the same, byte for byte, with
-// the types of its headers. If the file could not preserve something, that is an error. A message
-// that the toolkit itself published has the exchange and the key of its first publisher, however
-// many queues it has passed through.
+// What must hold: a message that is read as a letter and published again has the same properties,
+// also those that the library takes for absent. A file is read as it was written, or not at all.
 //
-// All functions are pure, so any goroutine may call them.
+// Any goroutine may call the functions.
 package letter

@@ -16,6 +16,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/internal/certificate"
+	"github.com/warrenmq/warren/internal/mover"
 	"github.com/warrenmq/warren/internal/nowait"
 	"github.com/warrenmq/warren/internal/wrongport"
 	"github.com/warrenmq/warren/reliable/internal/isolate"
@@ -131,7 +132,7 @@ func (c *Config) dial(parent context.Context, address string) (*Conn, error) {
 	}
 	var inner *amqp.Connection
 	// The dialer and the functions of the TLS configuration are the user's code.
-	if exit := isolate.Call(func() { inner, err = amqp.DialConfig(address, client) }); exit != nil {
+	if exit := isolate.Call(func() { inner, err = mover.Dial(address, client) }); exit != nil {
 		err = exit
 	}
 	if err != nil {

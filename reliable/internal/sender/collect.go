@@ -1,10 +1,13 @@
 package sender
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/internal/mover"
 )
 
 // collect sets the outcomes of written messages until no more confirms can come. It works in order
@@ -155,13 +158,28 @@ func (s *channel) settle(m *Message) {
 // returned looks for the return of m. Messages are returned in the order in which they were sent,
 // so the first match belongs to m.
 func (s *channel) returned(m *Message) error {
-	at := slices.IndexFunc(s.strays, func(ret amqp.Return) bool {
-		return ret.MessageId == m.Publishing.MessageId && ret.Exchange == m.Exchange && ret.RoutingKey == m.Key
-	})
+	at := slices.IndexFunc(s.strays, m.returnedAs)
 	if at < 0 {
 		return nil
 	}
 	ret := s.strays[at]
 	s.strays = slices.Delete(s.strays, at, at+1)
 	return s.sender.config.Failure(m, ErrUnroutable, true, &amqp.Error{Code: int(ret.ReplyCode), Reason: ret.ReplyText, Server: true})
+}
+
+// returnedAs reports whether ret is m. If the return of a copy were taken for that of another, the
+// original of the returned one would be removed. So copies are compared in everything but what
+// RabbitMQ's interceptors may add or overwrite.
+func (m *Message) returnedAs(ret amqp.Return) bool {
+	if same := ret.MessageId == m.Publishing.MessageId && ret.Exchange == m.Exchange && ret.RoutingKey == m.Key; !same || !m.Copy {
+		return same
+	}
+	returned := ret.Headers
+	ret.Timestamp, ret.Headers = m.Publishing.Timestamp, maps.Clone(m.Publishing.Headers)
+	for name := range ret.Headers {
+		if name != "timestamp_in_ms" && name != "x-routed-by" {
+			ret.Headers[name] = returned[name]
+		}
+	}
+	return mover.Fits(&ret, &mover.Copy{To: mover.Route{Exchange: m.Exchange, Key: m.Key}, Message: m.Publishing})
 }

@@ -14,6 +14,8 @@ type Message struct {
 	Exchange, Key string
 	Publishing    amqp.Publishing
 	Observed      func(error) // called once with the outcome; can be nil
+	// Copy means that the message is somebody else's, whose id may be missing or not unique.
+	Copy bool
 
 	mu      sync.Mutex
 	done    chan struct{} // made by the first call of Done

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/internal/core/deadletter"
 )
 
 // Declare sends all declarations without waiting for answers.
@@ -30,7 +32,7 @@ func (t *Topology) Declare(ch *amqp.Channel) (err error) {
 // Check checks whether the exchanges and queues exist. AMQP has no way to check bindings.
 func (t *Topology) Check(ch *amqp.Channel) error {
 	for _, e := range t.Exchanges {
-		if e.Type == delayedType && InNetwork(e.Name) {
+		if e.Type == delayedType && deadletter.InDelayNetwork(e.Name) {
 			continue // older versions did not declare it, and a client that only checks does not use it: see On
 		}
 		if err := ch.ExchangeDeclarePassive(e.Name, e.Type, e.Durable, e.AutoDelete, e.Internal, false, nil); err != nil {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/internal/core/deadletter"
 )
 
 // The delay network has one level for each power of two. A level has a queue whose time to live is
@@ -18,7 +20,7 @@ import (
 // Names contain the version and the unit, because a queue's arguments cannot be changed.
 const (
 	// Levels is the number of levels in a delay network.
-	Levels = 20
+	Levels = deadletter.DelayLevels
 	// Unit is the delay of the lowest level. Delays are rounded up to a multiple of it.
 	Unit = 250 * time.Millisecond
 	// MaxDelay is the longest delay: 72.8 hours.
@@ -58,18 +60,8 @@ func (n Network) On(s Server, passive bool) Network {
 	return n
 }
 
-// InNetwork reports whether an exchange or a queue belongs to a network, in any namespace.
-func InNetwork(name string) bool {
-	return strings.HasPrefix(name, networkVersion) || strings.Contains(name, "."+networkVersion)
-}
-
 // Lost is the name of the queue, and of its exchange, for messages whose work queue does not exist.
 func (n Network) Lost() string { return n.prefix + ".lost" }
-
-// EncodesDelay reports whether routing keys in an exchange of a network begin with a delay.
-func EncodesDelay(exchange string) bool {
-	return !strings.HasSuffix(exchange, dlxSuffix) && !strings.HasSuffix(exchange, delayedSuffix)
-}
 
 const (
 	dlxSuffix     = ".dlx"
@@ -115,6 +107,12 @@ func (n Network) Send(m *amqp.Publishing, d time.Duration, queue string) (exchan
 	m.Headers[delayHeader] = (time.Duration(units) * Unit).Milliseconds()
 	return n.delayed(), queue
 }
+
+// ExpiresInto reports whether a message with the delay d gets to its queue by expiring from others.
+func (n Network) ExpiresInto(d time.Duration) bool { return d > 0 && !n.direct }
+
+// WaitsForRoom reports whether a delayed message that finds its queue full stays in the network until there is room.
+func (n Network) WaitsForRoom() bool { return n.direct || n.kind == Quorum }
 
 // Route returns the exchange and key with which to publish a message that queue should get after d.
 // Without a delay they are the default exchange and the queue's name.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/internal/core/deadletter"
 )
 
 // Kind is the type of a queue.
@@ -60,7 +62,7 @@ type Exchange struct {
 func (q Queue) DeadLetterQueue() string { return q.Name + DeadLetterSuffix }
 
 // DeadLetterSuffix is the suffix of the names of dead-letter queues.
-const DeadLetterSuffix = ".dlq"
+const DeadLetterSuffix = deadletter.Suffix
 
 // maxQueueName is the space that is left for a queue's name in a routing key of the delay network.
 const maxQueueName = MaxShortString - 2*Levels

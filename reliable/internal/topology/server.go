@@ -61,6 +61,12 @@ func (s Server) unlimitedArgument() bool { return s.Product == warrenMQ || s.rab
 // plugin, and nobody can ask for it: declaring such an exchange without it closes the connection.
 func (s Server) delaysMessages() bool { return s.Product == warrenMQ }
 
+// Deduplicates reports whether the server itself can remove duplicates, without a plugin.
+func (s Server) Deduplicates() bool { return s.Product == warrenMQ }
+
+// CountsExactly reports whether the number of messages in queue.declare-ok is never out of date.
+func (s Server) CountsExactly() bool { return s.Product == warrenMQ }
+
 // FairQueues reports whether the server knows the arguments x-fair-by and x-key. Others ignore them.
 func (s Server) FairQueues() bool { return s.Product == warrenMQ }
 
