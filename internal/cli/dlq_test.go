@@ -37,6 +37,7 @@ func newDeadLetterBench(t *testing.T) *deadLetterBench {
 	t.Helper()
 	url := clitest.BrokerURL(t)
 	t.Setenv(connect.URLEnv, url)
+	t.Setenv(connect.APIEnv, os.Getenv("WARREN_TEST_API_URL")) // only asked if the broker is an older RabbitMQ
 	queue := "cli." + rand.Text()
 	c := dialDeadLetterBench(t, url, deadLetterBench{Bench: &clitest.Bench{Queue: queue}, dead: queue + ".dlq", exchange: queue + ".events"})
 	err := errors.Join(c.Channel.ExchangeDeclare(c.exchange, "topic", true, false, false, false, nil), c.Channel.QueueBind(c.Queue, "a.#", c.exchange, false, nil))
@@ -105,6 +106,15 @@ func (c *deadLetterBench) die(n int) {
 		}
 	}
 	c.has(c.dead, before+n)
+}
+
+// routeWarning is what a redrive to a queue says before it begins.
+func (c *deadLetterBench) routeWarning() string {
+	if os.Getenv(clitest.PeerEnv) == "" {
+		return ""
+	}
+	return `warren: warning: consumers will see the exchange "" and the queue's name as routing key, because this broker cannot show them the ` +
+		"original ones; those are in the headers wrn-exchange and wrn-key\n"
 }
 
 func (c *deadLetterBench) count(queue string) int {
@@ -291,14 +301,14 @@ func TestDeadLettersFilters(t *testing.T) {
 func TestDeadLettersRedrive(t *testing.T) {
 	c := newDeadLetterBench(t)
 	c.deadLetterMany(5)
-	c.dlq("redrive", "--all", "--dry-run").Want(t, command.ExitOK, c.dead+": 5 dead letters would be sent back, 5 read; nothing was changed, except that they are now marked redelivered\n  5 to queue "+c.Queue+"\n", "")
+	c.dlq("redrive", "--all", "--dry-run").Want(t, command.ExitOK, c.dead+": 5 dead letters would be sent back, 5 read; nothing was changed, except that they are now marked redelivered\n  5 to queue "+c.Queue+"\n", c.routeWarning())
 	got := c.dlq("redrive", "--all", "--dry-run", "--to-exchange", "x", "--to-key", "y", "--limit", "2", "--json")
 	var r dlq.Report
 	if err := json.Unmarshal([]byte(got.Stdout), &r); err != nil || r.Done != 2 || !r.DryRun || r.Targets[`exchange "x" with key "y"`] != 2 {
 		t.Errorf("%+v", got)
 	}
 	clitest.Run(t, "", "dlq", "redrive", c.dead, "--to-queue", "cli.missing", "--id", "m001").Want(t, command.ExitFailed,
-		c.dead+": 0 dead letters sent back, 5 read, 1 failed and stay\n", "warren: dead letter m001 to queue \"cli.missing\": unroutable: no queue takes it\n")
+		c.dead+": 0 dead letters sent back, 5 read, 1 failed and stay\n", c.routeWarning()+"warren: dead letter m001 to queue \"cli.missing\": unroutable: no queue takes it\n")
 	clitest.Run(t, "", "dlq", "redrive", c.dead, "--to-exchange", "cli.missing", "--limit", "1", "--id", "m000").Want(t, command.ExitFailed,
 		c.dead+": 0 dead letters sent back, 5 read, 1 failed and stay\n", "warren: dead letter m000 to exchange \"cli.missing\" with key \"a.b\": unroutable: NOT_FOUND - no exchange 'cli.missing' …")
 	c.has(c.dead, 5)
@@ -394,7 +404,7 @@ func TestDeadLettersMissingIDs(t *testing.T) {
 
 // cutOff runs a redrive of 60 dead letters that is hit when n are back, and checks
 // that each message is in the work queue or a dead letter. It returns how many are
-// in both. With hold the broker confirms nothing of what it gets.
+// in both. With hold the broker confirms nothing, so only the first one is sent.
 func cutOff(t *testing.T, hold bool, n int, args []string, hit func(b *brokertest.Broker, interrupt func())) (both int, code int) {
 	b := brokertest.New(t)
 	t.Setenv(connect.URLEnv, b.URL())
@@ -452,7 +462,7 @@ func TestDeadLettersInterrupted(t *testing.T) {
 			t.Errorf("after %d: %d are twice, status %d", n, both, code)
 		}
 	}
-	both, _ := cutOff(t, true, 60, nil, func(b *brokertest.Broker, interrupt func()) {
+	both, _ := cutOff(t, true, 1, nil, func(b *brokertest.Broker, interrupt func()) {
 		interrupt()
 		b.ReleaseConfirms()
 	})
@@ -471,7 +481,7 @@ func TestDeadLettersCut(t *testing.T) {
 		// How many are twice is how many acknowledgements were lost with the connection.
 		cutOff(t, false, n, []string{"--rate", "300"}, func(b *brokertest.Broker, _ func()) { b.CutConnections() })
 	}
-	both, code := cutOff(t, true, 60, nil, func(b *brokertest.Broker, _ func()) {
+	both, code := cutOff(t, true, 1, nil, func(b *brokertest.Broker, _ func()) {
 		b.CutConnections()
 		b.ReleaseConfirms()
 	})

@@ -27,9 +27,10 @@ message failed, and any other queue that a dead-letter exchange leads to.
 The commands work on the given queue, over AMQP. To read messages, they have to take
 them and put them back. Meanwhile no consumer gets these messages, and afterwards they
 are marked redelivered. Reading the whole queue keeps the order. If a command stops
-earlier, RabbitMQ's quorum queues may put the messages it has read at the end. Some
-servers also count each read against the queue's delivery limit; the queues of package
-reliable have no such limit. Ctrl-C loses nothing: unsettled messages go back.`,
+earlier, RabbitMQ's quorum queues may put the messages it has read at the end. RabbitMQ
+before 4.3 counts each read against the queue's delivery limit, so the commands refuse
+to read a queue there if its management API shows a limit.
+Ctrl-C loses nothing: unsettled messages go back.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: command.Group,
 	}
@@ -40,7 +41,9 @@ reliable have no such limit. Ctrl-C loses nothing: unsettled messages go back.`,
 // letters has the flags of all commands that work on one queue of dead letters.
 type letters struct {
 	connect.Target
-	asJSON bool
+	asJSON      bool
+	reads       bool // the command takes messages from the queue
+	ignoreLimit bool
 }
 
 // with runs do on the queue and closes the connection afterwards. Its errors contain the
@@ -54,7 +57,12 @@ func (l *letters) with(cmd *cobra.Command, queue string, do func(context.Context
 	transport := reliable.Transport{URLs: []string{raw}, TLS: tlsConfig}
 	c, err := reliable.Open(ctx, transport, reliable.Config{Name: cmd.CommandPath(), ConnectTimeout: l.Timeout, Passive: true})
 	if err == nil {
-		err = do(ctx, c.DeadLettersIn(queue))
+		if l.reads {
+			err = l.guardDeliveryLimit(cmd, c.Health().Server, queue)
+		}
+		if err == nil {
+			err = do(ctx, c.DeadLettersIn(queue).OnWarning(func(text string) { warn(cmd, text) }))
+		}
 		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), connect.EndGrace)
 		defer cancel()
 		if cerr := c.Close(closing); err == nil {
@@ -79,11 +87,19 @@ func (l *letters) with(cmd *cobra.Command, queue string, do func(context.Context
 	case errors.As(err, &publish):
 		return errors.New(unsentText(err))
 	case errors.As(err, &server) && server.Server:
-		return errors.New(connect.ReplyText(server))
+		return errors.New(inLine(connect.ReplyText(server)))
 	case errors.As(err, &server):
 		return fmt.Errorf("lost the connection to %s: %s; nothing is lost, run it again", connect.DisplayAddress(uri), server.Reason)
 	}
-	return errors.New(strings.TrimPrefix(err.Error(), "reliable: "))
+	if _, hinted := errors.AsType[*wrongport.Error](err); hinted { // it may have several lines, and no text of other users
+		return err
+	}
+	return errors.New(inLine(strings.ReplaceAll(err.Error(), "reliable: ", "")))
+}
+
+// warn tells the user something that does not make the command fail.
+func warn(cmd *cobra.Command, text string) {
+	fmt.Fprintf(cmd.ErrOrStderr(), "warren: warning: %s\n", inLine(text))
 }
 
 // reason returns an error without the address, which is named elsewhere.
@@ -100,7 +116,7 @@ func unsentText(err error) string {
 	var e *reliable.PublishError
 	text := strings.ReplaceAll(err.Error(), "reliable: ", "")
 	if !errors.As(err, &e) {
-		return stdio.OneLine(strings.ReplaceAll(text, "set RedriveOptions.To", "choose a target with --to-queue"))
+		return inLine(strings.ReplaceAll(text, "set RedriveOptions.To", "choose a target with --to-queue"))
 	}
 	to := fmt.Sprintf("exchange %q with key %q", e.Exchange, e.Key)
 	if e.Exchange == "" {
@@ -116,7 +132,7 @@ func unsentText(err error) string {
 	case e.Cause != nil:
 		text += ": " + e.Cause.Error()
 	}
-	return stdio.OneLine(text)
+	return inLine(text)
 }
 
 // Report is the summary that redrive, purge, export and import print at the end.
@@ -153,7 +169,7 @@ func (r *Report) print(cmd *cobra.Command, asJSON bool, done, will string) error
 		fmt.Fprintf(cmd.ErrOrStderr(), "warren: and %s more\n", stdio.Count(more, "failure"))
 	}
 	if asJSON {
-		if err := stdio.WriteJSON(cmd.OutOrStdout(), r); err != nil {
+		if err := stdio.WriteJSON(jsonOutput{cmd.OutOrStdout()}, r); err != nil {
 			return err
 		}
 	} else if _, err := fmt.Fprint(cmd.OutOrStdout(), r.text(done, will)); err != nil {
@@ -170,7 +186,7 @@ func (r *Report) text(done, will string) string {
 	if r.DryRun {
 		verb = will
 	}
-	text := fmt.Sprintf("%s: %s %s", r.Queue, stdio.Count(r.Done, "dead letter"), verb)
+	text := fmt.Sprintf("%s: %s %s", inLine(r.Queue), stdio.Count(r.Done, "dead letter"), verb)
 	if r.Scanned > 0 {
 		text += fmt.Sprintf(", %d read", r.Scanned)
 	}

@@ -3,11 +3,11 @@ package dlq
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -23,8 +23,8 @@ func exportCommand() *cobra.Command {
 		Use:   "export QUEUE",
 		Short: "Write dead letters as JSON lines, and leave them in their queue",
 		Long: `Export writes dead letters as JSON, one per line, oldest first. Nothing is lost: import
-restores the exact body, exchange, routing key and headers. A body that is not UTF-8 is
-written as base64. The dead letters stay in the queue; purge removes them.`,
+restores the exact body, exchange, routing key, properties and headers. A body that is not
+UTF-8 is written as base64. The dead letters stay in the queue; purge removes them.`,
 		Example: `  warren dlq export orders.dlq --output orders.jsonl
   warren dlq export orders.dlq --reason attempts | jq -r .error | sort | uniq -c
   warren dlq export orders.dlq | warren dlq import orders.dlq --url amqp://guest:guest@other/`,
@@ -47,7 +47,11 @@ written as base64. The dead letters stay in the queue; purge removes them.`,
 			if err == nil {
 				err = file.Sync()
 			}
-			return errors.Join(err, file.Close())
+			written, _ := file.Seek(0, io.SeekCurrent)
+			if err = errors.Join(err, file.Close()); err != nil && written == 0 {
+				os.Remove(path) // it would pass for the export of an empty queue, and be in the way of the next try
+			}
+			return err
 		},
 	}
 	cmd.Flags().StringVarP(&path, "output", "o", "", "file to write to instead of stdout; it must not exist yet")
@@ -125,20 +129,17 @@ func (i *importing) run(cmd *cobra.Command, queue string) error {
 
 // check reads all lines in the same way as the import.
 func (i *importing) check(cmd *cobra.Command, queue string, in io.Reader) error {
-	d := json.NewDecoder(in)
-	for n := 1; ; n++ {
-		var letter reliable.DeadLetter
-		err := d.Decode(&letter)
+	r := &Report{Queue: queue, DryRun: true}
+	for _, err := range reliable.ReadDeadLetters(in) {
 		switch {
-		case errors.Is(err, io.EOF):
-			r := &Report{Queue: queue, Done: n - 1, DryRun: true}
-			return r.print(cmd, i.asJSON, "", "could be imported")
 		case cmd.Context().Err() != nil:
 			return command.ErrInterrupted
 		case err != nil:
-			return fmt.Errorf("dead letter %d of the import: %w", n, err)
+			return errors.New(inLine(strings.ReplaceAll(err.Error(), "reliable: ", "")))
 		}
+		r.Done++
 	}
+	return r.print(cmd, i.asJSON, "", "could be imported")
 }
 
 // interruptible reads lines until the command ends, because reading stdin directly cannot

@@ -78,7 +78,7 @@ func (c *chosen) missing(queue string, matched, limit int) error {
 	case len(ids) == 0 || limit > 0 && matched >= limit:
 		return nil
 	case matched == 0:
-		return fmt.Errorf("%w in %s", errNoLetters, queue)
+		return fmt.Errorf("%w in %s", errNoLetters, inLine(queue))
 	}
 	slices.Sort(ids)
 	return fmt.Errorf("%s has no matching dead letter with the id %s", queue, strings.Join(ids, ", "))
@@ -110,14 +110,9 @@ func (c *chosen) filter(cmd *cobra.Command) (reliable.Filter, error) {
 		}
 	}
 	now := time.Now()
-	need(given("id"), func(d *reliable.DeadLetter) bool { return slices.Contains(c.ids, d.ID) })
-	need(given("reason"), func(d *reliable.DeadLetter) bool { return d.Reason == c.reason })
-	need(given("error"), func(d *reliable.DeadLetter) bool { return strings.Contains(d.Error, c.text) })
-	need(given("type"), func(d *reliable.DeadLetter) bool { return d.Type == c.kind })
-	need(given("from-queue"), func(d *reliable.DeadLetter) bool { return d.Queue == c.queue })
+	shared := reliable.Filter{IDs: c.ids, Reason: c.reason, ErrorContains: c.text, Type: c.kind, Queue: c.queue, MinAttempts: c.minAttempts}
 	need(given("from-exchange"), func(d *reliable.DeadLetter) bool { return d.Exchange == c.exchange })
 	need(given("from-key"), func(d *reliable.DeadLetter) bool { return d.Key == c.key })
-	need(given("min-attempts"), func(d *reliable.DeadLetter) bool { return d.Attempts >= c.minAttempts })
 	need(given("max-attempts"), func(d *reliable.DeadLetter) bool { return d.Attempts <= c.maxAttempts })
 	need(given("older-than"), func(d *reliable.DeadLetter) bool { return !d.Died.IsZero() && now.Sub(d.Died) > c.olderThan })
 	need(given("newer-than"), func(d *reliable.DeadLetter) bool { return !d.Died.IsZero() && now.Sub(d.Died) < c.newerThan })
@@ -133,10 +128,8 @@ func (c *chosen) filter(cmd *cobra.Command) (reliable.Filter, error) {
 	}
 	return reliable.Filter{Match: func(d *reliable.DeadLetter) bool {
 		c.scanned++
-		for _, test := range tests {
-			if !test(d) {
-				return false
-			}
+		if !shared.Matches(d) || slices.ContainsFunc(tests, func(test func(*reliable.DeadLetter) bool) bool { return !test(d) }) {
+			return false
 		}
 		if len(c.ids) > 0 {
 			c.seen[d.ID] = true

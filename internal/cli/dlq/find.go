@@ -16,7 +16,7 @@ type DeadLetterQueue = mgmtclient.DeadLetterQueue
 func printDeadLetterQueues(cmd *cobra.Command, found []DeadLetterQueue, asJSON bool) error {
 	out := cmd.OutOrStdout()
 	if asJSON {
-		e := json.NewEncoder(out)
+		e := json.NewEncoder(jsonOutput{out})
 		e.SetEscapeHTML(false)
 		for _, q := range found {
 			if err := e.Encode(q); err != nil {

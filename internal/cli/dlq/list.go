@@ -32,7 +32,7 @@ type listing struct {
 func (l *listing) addFlags(cmd *cobra.Command, limit int) {
 	cmd.Flags().IntVar(&l.limit, "limit", limit, "maximum number; 0 for all")
 	l.chosen.addFlags(cmd)
-	l.Target.AddFlags(cmd)
+	l.addReadingFlags(cmd)
 }
 
 // scan calls each for the selected dead letters, oldest first. At the end it reports how
@@ -65,9 +65,9 @@ func (l *listing) scan(cmd *cobra.Command, queue string, each func(*reliable.Dea
 			note = "are"
 		}
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s: %d of %s, which %s now marked redelivered, because AMQP can only read messages by taking them and putting them back\n",
-			queue, shown, stdio.Count(l.scanned, "dead letter"), note)
+			inLine(queue), shown, stdio.Count(l.scanned, "dead letter"), note)
 	} else if err == nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%s: no dead letters\n", queue)
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s: no dead letters\n", inLine(queue))
 	}
 	if err == nil {
 		err = l.missing(queue, shown, l.limit)
@@ -180,6 +180,40 @@ func visible(s string) string {
 	return s
 }
 
+// inLine makes a text safe as a part of a line. Unlike visible, it leaves the rest as it is.
+func inLine(s string) string {
+	var b strings.Builder
+	for len(s) > 0 {
+		r, size := utf8.DecodeRuneInString(s)
+		if r == utf8.RuneError || !unicode.IsPrint(r) {
+			b.WriteString(strings.Trim(strconv.Quote(s[:size]), `"`))
+		} else {
+			b.WriteRune(r)
+		}
+		s = s[size:]
+	}
+	return b.String()
+}
+
+// jsonOutput escapes the control characters that JSON allows in strings, and that a terminal would
+// act on. Each write has to consist of whole characters.
+type jsonOutput struct{ io.Writer }
+
+func (o jsonOutput) Write(p []byte) (int, error) {
+	safe := make([]byte, 0, len(p))
+	for _, r := range string(p) {
+		if r > '~' && (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) {
+			safe = fmt.Appendf(safe, `\u%04x`, r)
+		} else {
+			safe = utf8.AppendRune(safe, r)
+		}
+	}
+	if _, err := o.Writer.Write(safe); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
 func shortTime(t time.Time) string {
 	if t.IsZero() {
 		return ""
@@ -197,7 +231,7 @@ func lineWriter(out io.Writer) func(*reliable.DeadLetter) error {
 		if err := e.Encode(d); err != nil {
 			return fmt.Errorf("dead letter %s cannot be written as JSON: %w", d.ID, err)
 		}
-		_, err := out.Write(buf.Bytes())
+		_, err := jsonOutput{out}.Write(buf.Bytes())
 		return err
 	}
 }
@@ -256,9 +290,9 @@ const errNoLetters = command.EmptyError("no such dead letter")
 
 func noSuchLetter(queue string, filtered bool) error {
 	if filtered {
-		return fmt.Errorf("%w in %s", errNoLetters, queue)
+		return fmt.Errorf("%w in %s", errNoLetters, inLine(queue))
 	}
-	return fmt.Errorf("%w: %s", command.ErrEmpty, queue)
+	return fmt.Errorf("%w: %s", command.ErrEmpty, inLine(queue))
 }
 
 // letterText describes a dead letter in a readable form.
@@ -266,7 +300,7 @@ func letterText(d *reliable.DeadLetter) string {
 	var b strings.Builder
 	line := func(name, format string, args ...any) {
 		if text := fmt.Sprintf(format, args...); text != "" {
-			fmt.Fprintf(&b, "%-14s %s\n", name, visible(text))
+			fmt.Fprintf(&b, "%-14s %s\n", name, strings.ReplaceAll(visible(text), "\n", "\n"+strings.Repeat(" ", 15))) // no line may pass for another field
 		}
 	}
 	line("id", "%s", d.ID)
@@ -293,6 +327,8 @@ func letterText(d *reliable.DeadLetter) string {
 	line("correlation", "%s", d.CorrelationID)
 	line("reply to", "%s", d.ReplyTo)
 	line("application", "%s", d.AppID)
+	line("user", "%s", d.UserID)
+	line("expiration", "%s", d.Expiration)
 	if d.Priority > 0 {
 		line("priority", "%d", d.Priority)
 	}

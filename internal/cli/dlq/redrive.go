@@ -30,9 +30,12 @@ func redriveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "redrive QUEUE",
 		Short: "Send dead letters back to their work queues, to be handled again",
-		Long: `Redrive publishes dead letters again with their original body, id and headers. It removes
-each from the queue once the broker has confirmed that the message is in its target
-queue. By default that is the work queue it came from, and its attempts start from zero.
+		Long: `Redrive publishes dead letters again with their original body, properties and headers. It
+removes each from the queue once its target queue has stored the message. By default that
+is the work queue it came from, and its attempts start from zero. On WarrenMQ, consumers
+see the original exchange and routing key. What a broker cannot keep is named in a
+warning before the first such message is sent, and by --dry-run.
+
 Choose dead letters with filters, or send all with --all. If there is no dead letter with
 a given --id, the command fails.
 
@@ -60,7 +63,7 @@ arrive, that message may be in both queues, with the same id.`,
 	f.BoolVar(&o.NewIDs, "new-id", false, "assign new ids, for consumers that skip ids they have already handled")
 	r.jsonFlag(cmd, "print a JSON object, for programs")
 	r.chosen.addFlags(cmd)
-	r.Target.AddFlags(cmd)
+	r.addReadingFlags(cmd)
 	return cmd
 }
 
@@ -143,7 +146,7 @@ func (t targets) add(place string) {
 func (t targets) text() string {
 	var b strings.Builder
 	for _, place := range slices.Sorted(maps.Keys(t)) {
-		fmt.Fprintf(&b, "  %d to %s\n", t[place], visible(place))
+		fmt.Fprintf(&b, "  %d to %s\n", t[place], inLine(place))
 	}
 	return b.String()
 }
@@ -162,8 +165,8 @@ func purgeCommand() *cobra.Command {
 		Use:   "purge QUEUE",
 		Short: "Remove dead letters for good",
 		Long: `Purge removes the dead letters that match the filters, or all of them with --all. This
-cannot be undone, so export them first if you may need them. Unlike "warren purge", it
-leaves dead letters that arrive while it runs.`,
+cannot be undone, so export them first if you may need them. On RabbitMQ it can also remove
+matching dead letters that arrive while it runs.`,
 		Example: `  warren dlq purge orders.dlq --older-than 720h --dry-run
   warren dlq purge orders.dlq --reason unreadable
   warren dlq purge orders.dlq --all`,
@@ -176,7 +179,7 @@ leaves dead letters that arrive while it runs.`,
 	f.IntVar(&p.limit, "limit", 0, "remove at most this many (default: all that match)")
 	p.jsonFlag(cmd, "print a JSON object, for programs")
 	p.chosen.addFlags(cmd)
-	p.Target.AddFlags(cmd)
+	p.addReadingFlags(cmd)
 	return cmd
 }
 
