@@ -57,6 +57,9 @@ func (c *Consumer) move(t *task, r replacement) {
 		case try >= copyTries && c.detour(t, &r, err):
 			return
 		}
+		if try == copyTries { // the next try goes another way
+			pause = firstCopyPause
+		}
 		log.Warn("the broker does not accept the copy of a message", "error", err, "again_after", pause)
 		select {
 		case <-time.After(pause):
