@@ -37,6 +37,7 @@ type Consumer struct {
 	client *Client
 	queue  Queue
 	kind   topology.Kind
+	delays topology.Network // in which its retries wait
 	config consumeConfig
 	handle HandlerFunc
 	link   *link.Link
@@ -130,6 +131,7 @@ func consume(ctx context.Context, c *Client, from Queue, handle HandlerFunc, opt
 	}
 	consumer := &Consumer{client: c, queue: from, kind: c.typeOf(from.Type), config: config, link: l, copies: copies,
 		seed: maphash.MakeSeed(), keeper: make(chan struct{}), current: subscription.NewCurrent(), pauses: make(chan struct{}, 1)}
+	consumer.delays = c.retryNetwork(ctx, from)
 	consumer.life, consumer.endLife = context.WithCancel(context.Background())
 	consumer.work, consumer.endWork = context.WithCancelCause(context.Background())
 	consumer.step, consumer.endStep = context.WithCancel(context.Background())

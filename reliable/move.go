@@ -1,6 +1,7 @@
 package reliable
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"strings"
@@ -30,6 +31,23 @@ type replacement struct {
 	delay   time.Duration
 	next    dedup.Attempt
 	as      Outcome
+}
+
+// retryNetwork returns the network in which the retries of a queue wait. A network of classic queues
+// drops a message whose queue is full. So a classic queue with a length limit uses quorum queues for that.
+func (c *Client) retryNetwork(ctx context.Context, q Queue) topology.Network {
+	own, safe := c.networkOf(c.typeOf(q.Type)), c.networkOf(topology.Quorum)
+	if own.WaitsForRoom() || !q.plan().Limited() {
+		return own
+	}
+	err := errors.New("the client is passive, or the server has no quorum queues for delays")
+	if !c.config.Passive && c.server.Kind() == topology.Quorum {
+		if err = c.declarer.Declare(ctx, c.publish, safe.For(q.plan(), c.server)); err == nil {
+			return safe
+		}
+	}
+	c.config.Logger.Warn("a delayed retry is lost if it finds this classic queue full; use a quorum queue", "queue", q.Name, "error", err)
+	return own
 }
 
 // move publishes a copy. When a queue has stored it, move raises the fence and acknowledges t. Until
@@ -88,7 +106,7 @@ func (c *Consumer) detour(t *task, r *replacement, err error) (settled bool) {
 		return true
 	case r.as == OutcomeDeadLetter || r.delay > 0:
 	// The work queue itself is full, and stays so while its consumers wait.
-	case c.client.networkOf(c.kind).WaitsForRoom():
+	case c.delays.WaitsForRoom():
 		r.delay = topology.Unit
 	default:
 		c.requeue(t)
@@ -103,9 +121,10 @@ func (c *Consumer) declareAgain(t *task) {
 		return
 	}
 	defer c.declaring.Unlock()
-	needed, err := c.client.Topology(c.queue)
+	needed, err := topology.For(c.client.server, c.client.config.Namespace, c.kind, []topology.Queue{c.queue.plan()})
 	if err == nil {
-		err = c.client.declarer.On(c.life, t.sub.Conn, needed.plan())
+		needed.Add(c.delays.For(c.queue.plan(), c.client.server))
+		err = c.client.declarer.On(c.life, t.sub.Conn, needed)
 	}
 	if err != nil && !c.stopping() {
 		c.client.config.Logger.Error("cannot declare the topology again", "queue", c.queue.Name, "error", err)
@@ -114,13 +133,13 @@ func (c *Consumer) declareAgain(t *task) {
 
 // publishCopy makes one try to publish a copy, with all of the original that is safe on its way.
 func (c *Consumer) publishCopy(t *task, r *replacement) error {
-	network, extended := c.client.networkOf(c.kind), mover.Extended(t.sub.Conn.Connection)
+	extended := mover.Extended(t.sub.Conn.Connection)
 	m := r.message
 	m.Headers = maps.Clone(m.Headers)
-	exchange, key := network.DLX(), c.queue.Name
+	exchange, key := c.client.networkOf(c.kind).DLX(), c.queue.Name
 	if r.as != OutcomeDeadLetter {
-		exchange, key = network.Send(&m, r.delay, c.queue.Name)
-		if !network.ExpiresInto(r.delay) { // there it would cut the delay short
+		exchange, key = c.delays.Send(&m, r.delay, c.queue.Name)
+		if !c.delays.ExpiresInto(r.delay) { // there it would cut the delay short
 			m.Expiration = t.d.message.Expiration
 		}
 	}

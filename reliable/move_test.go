@@ -179,3 +179,16 @@ func TestARetryOfAnotherUsersMessage(t *testing.T) {
 		t.Errorf("%d handled, of which %d name their user", handled.Len(), claimed)
 	}
 }
+
+func TestARetryAfterItsQueueWasDeletedAndDeclaredAgain(t *testing.T) {
+	t.Parallel()
+	b := brokertest.New(t)
+	ch, c := confirming(t, b), open(t, b)
+	handled := failOnce(t, c, orders, time.Millisecond, func() {})
+	_, err := ch.QueueDelete("orders", false, false, false)
+	noError(t, err)
+	until(t, "a retry is handled", func() bool {
+		send(t, ch, "", "orders", amqp.Publishing{})
+		return handled.Len() > 0
+	})
+}

@@ -22,6 +22,8 @@ func (c *Consumer) subscribe(ctx context.Context, conn *link.Conn) (*subscriptio
 	if err := c.client.declarer.On(ctx, conn, own); err != nil {
 		return nil, err
 	}
+	// A deleted queue has lost these bindings, too. If more is missing, the first retry restores it.
+	_ = c.client.declarer.On(ctx, conn, c.queue.plan().Delays(c.delays, c.client.server))
 	return subscription.Open(ctx, conn, subscription.Config{
 		Queue: c.queue.Name, Prefetch: c.config.prefetch, Exclusive: c.config.exclusive, Unsettled: &c.open,
 	})

@@ -172,8 +172,13 @@ func (q Queue) Topology(n Network, s Server) (topo Topology) {
 	return topo
 }
 
-// delays returns what q needs to get delayed messages, besides the network.
-func (q Queue) delays(n Network, s Server) (topo Topology) {
+// Limited reports whether q is declared with a length limit.
+func (q Queue) Limited() bool {
+	return q.Arguments["x-max-length"] != nil || q.Arguments["x-max-length-bytes"] != nil
+}
+
+// Delays returns what q needs to get delayed messages, besides the network.
+func (q Queue) Delays(n Network, s Server) (topo Topology) {
 	topo.bindQueue(n.out(), strings.Repeat("*.", Levels)+q.Name, q.Name, nil)
 	if s.delaysMessages() {
 		topo.AddExchange(n.delayed(), delayedType, amqp.Table{"x-delayed-type": amqp.ExchangeDirect, "alternate-exchange": n.Lost()})

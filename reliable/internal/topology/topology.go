@@ -54,9 +54,17 @@ func For(s Server, namespace string, auto Kind, queues []Queue) (Topology, error
 		t.Add(n.Base(s))
 		t.Add(n.Topology())
 		t.Add(q.Topology(n, s))
-		t.Add(q.delays(n, s))
+		t.Add(q.Delays(n, s))
 	}
 	return t, nil
+}
+
+// For returns what it takes to delay messages for q, which has to exist.
+func (n Network) For(q Queue, s Server) Topology {
+	t := n.Base(s)
+	t.Add(n.Topology())
+	t.Add(q.Delays(n, s))
+	return t
 }
 
 // ToPublish returns what has to exist before a message can be published to a queue without a delay.
