@@ -91,11 +91,12 @@ func (f *Filter) Matches(d *DeadLetter) bool {
 
 // DeadLetters is a queue of dead letters. Client.DeadLetters returns one.
 type DeadLetters struct {
-	client  *Client
-	queue   string
-	without bool // a queue that does not exist counts as empty
-	ours    bool // this package declares the queue
-	warn    func(string)
+	client   *Client
+	queue    string
+	without  bool // a queue that does not exist counts as empty
+	ours     bool // this package declares the queue
+	warn     func(string)
+	toTheEnd bool
 }
 
 // DeadLetters returns the dead letters of a work queue.
@@ -126,6 +127,15 @@ func (d *DeadLetters) OnWarning(warn func(text string)) *DeadLetters {
 	return &with
 }
 
+// ToTheEnd returns the same dead letters, whose methods take the rest of the queue when they have
+// what they need, and only then give all back. That keeps the order of a queue which puts what it gets
+// back at its end; see Scan.
+func (d *DeadLetters) ToTheEnd() *DeadLetters {
+	with := *d
+	with.toTheEnd = true
+	return &with
+}
+
 // held is a dead letter that was taken from its queue and has not been given back yet.
 type held struct {
 	DeadLetter
@@ -145,16 +155,23 @@ type reader struct {
 	visitor
 	queue string
 	seen  map[deadletter.Identity]bool
+	// toTheEnd means that it goes on when the visitor has enough.
+	toTheEnd, enough bool
 }
 
 func (r *reader) Look(ctx context.Context, m *browse.Message) (more bool, err error) {
+	if r.enough {
+		return true, nil
+	}
 	l, odd := letter.Read(r.queue, m.Delivery)
 	h := &held{DeadLetter: deadLetterOf(&l), odd: odd, from: m}
 	if same, ok := l.Identity(); ok {
 		h.same, h.Duplicate = same, r.seen[same]
 		r.seen[same] = true
 	}
-	return r.look(ctx, h)
+	more, err = r.look(ctx, h)
+	r.enough = !more
+	return more || r.toTheEnd, err
 }
 
 func (r *reader) Finish(ctx context.Context) { r.finish(ctx) }
@@ -171,7 +188,7 @@ func (d *DeadLetters) visit(ctx context.Context, v visitor) error {
 		return fmt.Errorf("reliable: dead letters in %q: %w", d.queue, err)
 	}
 	how := browse.Options{Settle: d.client.server.SettleTime(), ExactCount: d.client.server.CountsExactly(), NotAutoDelete: d.ours}
-	err = browse.Queue(ctx, conn, d.queue, how, &reader{v, d.queue, map[deadletter.Identity]bool{}})
+	err = browse.Queue(ctx, conn, d.queue, how, &reader{visitor: v, queue: d.queue, seen: map[deadletter.Identity]bool{}, toTheEnd: d.toTheEnd})
 	if refused, ok := errors.AsType[*amqp.Error](err); ok && refused.Code == amqp.NotFound && d.without {
 		return nil
 	}
@@ -188,9 +205,9 @@ func (d *DeadLetters) visit(ctx context.Context, v visitor) error {
 // RabbitMQ before 4.3 counts a scan towards a queue's delivery limit; WarrenMQ and later versions
 // of RabbitMQ do not. The dead-letter queues of this package have no limit.
 //
-// Quorum queues of RabbitMQ without a delivery limit put messages that are given back at their end.
-// A scan of all messages keeps the order. After a scan that stops early, the first messages can be
-// behind the others.
+// Before 4.3, quorum queues of RabbitMQ without a delivery limit put messages that are given back at
+// their end. A scan of all messages keeps the order. After a scan that stops early, the first
+// messages can be behind the others, unless you use ToTheEnd.
 func (d *DeadLetters) Scan(ctx context.Context, f Filter) iter.Seq2[DeadLetter, error] {
 	return func(yield func(DeadLetter, error) bool) {
 		s := &scan{filter: f, yield: yield}

@@ -48,7 +48,7 @@ func contents(t *testing.T, ch *amqp.Channel, queue string, n int) (list []strin
 func TestDeadLettersAreUnchangedByLooksAndDryRuns(t *testing.T) {
 	m := clitest.NewManaged(t)
 	t.Setenv(connect.APIEnv, m.API)
-	const letters = 40
+	const letters = 600 // more than one consumer takes
 	ch, work, older := clitest.ConfirmChannel(t, m.URL), m.Queue("work", nil), countsLooks(t, m.URL)
 	for name, c := range map[string]struct {
 		autoDelete bool
@@ -57,7 +57,7 @@ func TestDeadLettersAreUnchangedByLooksAndDryRuns(t *testing.T) {
 		"classic":     {},
 		"auto-delete": {autoDelete: true},
 		"quorum":      {arguments: amqp.Table{"x-queue-type": "quorum"}},
-		"limited":     {arguments: amqp.Table{"x-queue-type": "quorum", "x-delivery-limit": int32(1)}},
+		"limited":     {arguments: amqp.Table{"x-queue-type": "quorum", "x-delivery-limit": int32(0)}},
 	} {
 		dead, twin, exchange := m.Own(name), m.Own(name+".twin"), m.Own(name+".dlx")
 		err := ch.ExchangeDeclare(exchange, "fanout", true, false, false, false, nil)
@@ -77,12 +77,12 @@ func TestDeadLettersAreUnchangedByLooksAndDryRuns(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, args := range [][]string{
-			{"ls"}, {"show", "3"}, {"export"}, {"export", "--output", filepath.Join(t.TempDir(), "letters")},
+			{"ls"}, {"show"}, {"redrive", "--all", "--limit", "2", "--dry-run"}, {"export"}, {"export", "--output", filepath.Join(t.TempDir(), "letters")},
 			{"redrive", "--all", "--dry-run"}, {"purge", "--all", "--dry-run"}, {"import", "--dry-run"},
 		} {
 			got := clitest.Run(t, `{"body":"new"}`, slices.Concat([]string{"dlq", args[0], dead}, args[1:])...)
 			if older && name == "limited" && args[0] != "import" {
-				if got.Code != command.ExitFailed || !strings.Contains(got.Stderr, "has a delivery limit of 1") {
+				if got.Code != command.ExitFailed || !strings.Contains(got.Stderr, "has a delivery limit of 0") {
 					t.Errorf("%s: %v: %+v", name, args, got)
 				}
 			} else if got.Code != command.ExitOK {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/cli/connect"
 	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/reliable"
 )
 
 // askTimeout bounds the wait for a management API that the user may not have.
@@ -24,24 +25,29 @@ func (l *letters) addReadingFlags(cmd *cobra.Command) {
 	l.Target.AddFlags(cmd)
 }
 
-// guardDeliveryLimit refuses to read a queue if that would use up its delivery limit, and so in the end
-// remove its messages. Only the management API knows the limit. Without it, the user gets a warning.
-func (l *letters) guardDeliveryLimit(cmd *cobra.Command, server, queue string) error {
+// harmless returns a way to read d that does not change it. On RabbitMQ before 4.3, a quorum queue with
+// a delivery limit counts each read, and so in the end removes its messages. One without changes its order,
+// unless all of it is read. Only the management API knows which it is. Without that, the user gets a warning.
+func (l *letters) harmless(cmd *cobra.Command, server string, d *reliable.DeadLetters) (*reliable.DeadLetters, error) {
+	queue := d.Name()
 	var major, minor int
 	if _, err := fmt.Sscanf(server, "RabbitMQ %d.%d", &major, &minor); err != nil || major > 4 || major == 4 && minor >= 3 || l.ignoreLimit {
-		return nil
+		return d, nil
 	}
 	q, err := l.lookUp(cmd, queue)
 	if err != nil {
 		warn(cmd, fmt.Sprintf("if %s is a quorum queue with a delivery limit, %s counts this look towards it; $%s names a management API that can tell: %v",
 			queue, server, connect.APIEnv, err))
-		return nil
+		return d, nil
 	}
 	if limit, has := deliveryLimit(q, major); has {
-		return fmt.Errorf("%s has a delivery limit of %d, and %s counts each look towards it, so looking could remove messages; "+
+		return nil, fmt.Errorf("%s has a delivery limit of %d, and %s counts each look towards it, so looking could remove messages; "+
 			"nothing was read: lift the limit, or give --ignore-delivery-limit", queue, limit, server)
 	}
-	return nil
+	if q.Type == "quorum" {
+		return d.ToTheEnd(), nil
+	}
+	return d, nil
 }
 
 // deliveryLimit returns the limit of a queue on a major version of RabbitMQ.

@@ -26,10 +26,8 @@ message failed, and any other queue that a dead-letter exchange leads to.
 
 The commands work on the given queue, over AMQP. To read messages, they have to take
 them and put them back. Meanwhile no consumer gets these messages, and afterwards they
-are marked redelivered. Reading the whole queue keeps the order. If a command stops
-earlier, RabbitMQ's quorum queues may put the messages it has read at the end. RabbitMQ
-before 4.3 counts each read against the queue's delivery limit, so the commands refuse
-to read a queue there if its management API shows a limit.
+are marked redelivered. RabbitMQ before 4.3 counts each read against the queue's delivery
+limit, so the commands refuse to read a queue there if its management API shows a limit.
 Ctrl-C loses nothing: unsettled messages go back.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: command.Group,
@@ -57,11 +55,12 @@ func (l *letters) with(cmd *cobra.Command, queue string, do func(context.Context
 	transport := reliable.Transport{URLs: []string{raw}, TLS: tlsConfig}
 	c, err := reliable.Open(ctx, transport, reliable.Config{Name: cmd.CommandPath(), ConnectTimeout: l.Timeout, Passive: true})
 	if err == nil {
+		d := c.DeadLettersIn(queue).OnWarning(func(text string) { warn(cmd, text) })
 		if l.reads {
-			err = l.guardDeliveryLimit(cmd, c.Health().Server, queue)
+			d, err = l.harmless(cmd, c.Health().Server, d)
 		}
 		if err == nil {
-			err = do(ctx, c.DeadLettersIn(queue).OnWarning(func(text string) { warn(cmd, text) }))
+			err = do(ctx, d)
 		}
 		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), connect.EndGrace)
 		defer cancel()

@@ -84,9 +84,31 @@ func Queue(ctx context.Context, conn *link.Conn, queue string, o Options, v Visi
 	if w.most == 0 || !o.NotAutoDelete && !outlastsConsumers(ctx, conn, queue) {
 		giveBack, take = func() { w.giveBackPolled(ctx) }, w.poll
 	}
-	defer giveBack()
+	defer func() {
+		back := w.expected - w.taken + len(w.open)
+		if giveBack(); o.Settle > 0 {
+			w.awaitReady(ctx, back)
+		}
+	}()
 	defer v.Finish(ctx)
 	return take(ctx)
+}
+
+// awaitReady waits until the queue has n ready messages, or gets no nearer to that. A channel of RabbitMQ
+// holds back what it cannot pass to a quorum queue at once, and drops that when it is closed. These
+// messages would count as failed deliveries.
+func (w *walk) awaitReady(ctx context.Context, n int) {
+	ctx, cancel := ending.Outlasting(ctx, 2*scanPatience)
+	defer cancel()
+	for most, last := -1, time.Now(); time.Since(last) < scanPatience; {
+		ready, err := w.left(ctx)
+		if err != nil || ready >= n || ending.SleepUntil(ctx, time.Now().Add(scanIdle)) != nil {
+			return
+		}
+		if ready > most {
+			most, last = ready, time.Now()
+		}
+	}
 }
 
 // consume takes the messages with one consumer after the other.
