@@ -74,6 +74,9 @@ func (o *output) print(w io.Writer, t table) error {
 		line := make([]string, len(row))
 		for i, v := range row {
 			line[i] = cell(v)
+			if _, isText := v.(string); isText && o.formatter == "csv" {
+				line[i] = noFormula(line[i])
+			}
 		}
 		lines = append(lines, line)
 	}
@@ -95,6 +98,15 @@ func (o *output) print(w io.Writer, t table) error {
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
+}
+
+// noFormula puts an apostrophe before a text that a spreadsheet would run as a formula, because other
+// people choose the names.
+func noFormula(s string) string {
+	if first := strings.TrimSpace(s); first != "" && strings.ContainsRune("=+-@", rune(first[0])) {
+		return "'" + s
+	}
+	return s
 }
 
 // printJSON prints an array with one object per row, each on its own line. The members
