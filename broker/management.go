@@ -101,10 +101,7 @@ func newManagement(b *Broker, c *Config, users *auth.Users, provider httpapi.Pro
 		Jobs:   jobs,
 		Broker: b.engine, Start: queues.BrowseStart, Now: clock.Now, Logger: c.Logger,
 		Announce: b.engine.Announce,
-		NewMover: func(vhost string, user rights.User) (desk.Mover, error) {
-			m, err := asUser.NewMover(vhost, user)
-			return deskMover{m}, err
-		},
+		NewMover: func(vhost string, user rights.User) (desk.Mover, error) { return asUser.NewMover(vhost, user) },
 	})
 	m.readings, m.now = b.engine.Readings, clock.Now
 	watch.New(m.api.Router, watch.Config{Broker: b.engine, Done: m.ctx.Done(), Now: clock.Now})
@@ -229,16 +226,4 @@ func (b *Broker) listeners() []status.Listener {
 		add(s.protocol, s.addr, s.protocol == "https")
 	}
 	return all
-}
-
-// deskMover is an admin.Mover as jobs use it.
-type deskMover struct{ *admin.Mover }
-
-func (m deskMover) Publish(p status.Publication) (uint64, error) {
-	return m.Mover.Publish(context.Background(), status.Move{Publication: p, Again: true})
-}
-
-func (m deskMover) Outcome(number uint64) (arrived, refused bool) {
-	result := m.Mover.Outcome(number)
-	return result == status.Accepted, result == status.Refused
 }

@@ -33,12 +33,17 @@ func (d *Desk) mayRead(c *httpapi.Caller, vhost, queue string) bool {
 	if h == nil || h.Status().Def.Exclusive && !c.Administers() {
 		return false
 	}
-	return d.permits(c.User, vhost, queue)
+	return d.rightsOf(c.User, vhost).Read(exchange.Queue, queue) == nil
 }
 
-// permits tells whether a user currently has the permission to read from a queue.
-func (d *Desk) permits(user rights.User, vhost, queue string) bool {
-	return rights.NewBook(d.Broker.Catalog()).OfUser(vhost, user).Read(exchange.Queue, queue) == nil
+// rightsOf returns what a user may currently do in a virtual host.
+func (d *Desk) rightsOf(user rights.User, vhost string) *rights.Rights {
+	return rights.NewBook(d.Broker.Catalog()).OfUser(vhost, user)
+}
+
+// keepsUserIDs tells whether the caller's copies of messages may have the user ids of others.
+func (d *Desk) keepsUserIDs(c *httpapi.Caller, vhost string) bool {
+	return rights.Impersonates(c.Tags) || c.Administers() && c.Internal() && d.KeepsRoutes(vhost)
 }
 
 func errMayNotRead(queue string) error {

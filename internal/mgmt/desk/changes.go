@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/deadletter"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
 )
 
@@ -47,7 +48,7 @@ func linesOf(p *amqp.Properties) (lines []string) {
 		}
 		headers, _ := m.Value.(httpapi.Object)
 		for _, h := range headers {
-			if h.Key != hdrEdited && !strings.HasPrefix(h.Key, oursPrefix) && !aboutDeath(h.Key) {
+			if h.Key != hdrEdited && deadletter.FromPublisher(h.Key) {
 				line("header "+h.Key, h.Value)
 			}
 		}

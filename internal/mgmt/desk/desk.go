@@ -24,14 +24,16 @@ type Broker interface {
 	Catalog() *catalog.Catalog
 }
 
-// Mover takes messages, publishes others and acknowledges, as a client would; see
-// connection.Mover.
+// Mover takes messages, publishes their copies and acknowledges. What it gives back, also by Close,
+// has used up no delivery limit.
 type Mover interface {
 	Take(queue string, id status.MessageID) (m status.Message, tag uint64, ok bool, err error)
 	TakeUnread(queue string, id status.MessageID) (tag uint64, ok bool, err error)
-	Publish(p status.Publication) (number uint64, err error)
+	// Publish may wait while the broker has an alarm. After an error, the earlier publishes are still answered.
+	Publish(ctx context.Context, m status.Move) (number uint64, err error)
+	// Wait waits for the answers to all publishes. If it fails, those without an answer count as refused.
 	Wait(ctx context.Context) error
-	Outcome(number uint64) (arrived, refused bool)
+	Outcome(number uint64) status.Result
 	Settle(tags ...uint64) error
 	GiveBack(tags ...uint64) error
 	Close()
@@ -42,6 +44,11 @@ type Config struct {
 	Broker Broker
 	// NewMover opens a Mover with the permissions of a user.
 	NewMover func(vhost string, user rights.User) (Mover, error)
+	// KeepsRoutes tells whether a Mover honours Move.Shown, and the broker routes nothing by CC. Nil means yes.
+	KeepsRoutes func(vhost string) bool
+	// Hold is set if the broker has to take the messages that it shows. A job calls it before it
+	// looks at a queue, and release before it ends, so that the broker can give them back.
+	Hold func(vhost, queue string) (release func())
 	// Start is the id with which Browse begins at the head of a queue.
 	Start status.MessageID
 	// Jobs has the desk's jobs. Several desks can share it. Nil means that the desk has its own,
@@ -69,6 +76,9 @@ func New(r *httpapi.Router, c Config) *Desk {
 	}
 	if c.Announce == nil {
 		c.Announce = func(status.Event) {}
+	}
+	if c.KeepsRoutes == nil {
+		c.KeepsRoutes = func(string) bool { return true }
 	}
 	if c.Jobs == nil {
 		c.Jobs = &Jobs{}

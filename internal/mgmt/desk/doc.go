@@ -13,13 +13,13 @@
 //	queues/VHOST/QUEUE/jobs          POST begins a job for its messages
 //	jobs, jobs/ID                    what jobs do; DELETE cancels one
 //
-// access.go says who may do what. Looking at messages needs no connection and holds
+// Package deadletter has the rules for dead letters. access.go says who may do what. Looking at messages needs no connection and holds
 // nothing. A search looks at a bounded number of messages per request and says where to
 // continue.
 //
 // A job first selects its messages and then works only on these, whatever else arrives
-// meanwhile. It publishes them, waits for the confirms, and only then removes the
-// originals. So no message is lost wherever the job stops, but messages in transit at
+// meanwhile. It publishes copies, and removes an original only when a queue has stored its
+// copy. So no message is lost wherever the job stops, but messages in transit at
 // that moment may exist twice. Package jobfile keeps the progress of jobs, so that another
 // job can do the rest after a restart. Each job is one goroutine. Close cancels all jobs and
 // waits for them. Everything else runs on the goroutines of HTTP requests.

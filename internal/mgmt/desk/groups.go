@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/warrenmq/warren/internal/core/deadletter"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
 )
@@ -22,24 +23,23 @@ func (d *Desk) listDeadLetterQueues(q *httpapi.Request) error {
 		queues := d.Broker.Queues(vhost)
 		slices.SortFunc(queues, func(a, b status.Handle[status.Queue]) int { return strings.Compare(a.Name(), b.Name()) })
 		for _, h := range queues {
-			if inDelayNetwork(h.Name()) && !strings.HasSuffix(h.Name(), ".lost") {
+			if deadletter.IsDelayQueue(h.Name()) {
 				continue
 			}
 			s := h.Status()
 			if s.Ready+s.Unacked == 0 {
 				continue
 			}
-			var first death
-			dead := false
+			first := &deadletter.Letter{}
 			_, _, err := d.Broker.Browse(vhost, h.Name(), d.Start, 0, func(m *status.Browsed) bool {
-				first, dead = deathOf(m)
+				first = letterOf(h.Name(), m)
 				return false
 			})
-			if err != nil || !dead {
+			if err != nil || !first.Dead() {
 				continue // it was deleted meanwhile, or has no dead letters
 			}
 			rows = append(rows, httpapi.Object{{"vhost", vhost}, {"name", h.Name()}, {"messages", s.Ready + s.Unacked},
-				{"messages_ready", s.Ready}, {"consumers", s.Consumers}, {"oldest", stamp(first.at)}, {"origin", first.queue}})
+				{"messages_ready", s.Ready}, {"consumers", s.Consumers}, {"oldest", stamp(first.Died)}, {"origin", first.Queue}})
 		}
 	}
 	return q.Reply(rows)
@@ -48,6 +48,10 @@ func (d *Desk) listDeadLetterQueues(q *httpapi.Request) error {
 // group is a set of dead letters that died for the same reason.
 type group struct {
 	reason, origin, kind, messageType string
+}
+
+func groupOf(l *deadletter.Letter) group {
+	return group{l.Reason, l.Queue, deadletter.KindOf(l.Error), l.Properties.Type}
 }
 
 type groupCount struct {
@@ -73,14 +77,14 @@ func (d *Desk) groupDeadLetters(q *httpapi.Request) error {
 	if f.looksInside() && !look {
 		return errMayNotRead(name)
 	}
-	f.dead = true
+	f.Dead = true
 	groups, recently := make(map[group]*groupCount), d.Now().Add(-time.Hour)
 	scanned, bytes := 0, 0
 	_, more, err := d.Broker.Browse(vhost, name, d.Start, f.bodyBytes(), func(m *status.Browsed) bool {
 		scanned++
 		bytes += len(m.Body)
-		if f.matches(m) {
-			count(groups, m, look, recently)
+		if l := letterOf(name, m); f.matches(m, l) {
+			count(groups, l, m.BodyBytes, look, recently)
 		}
 		return scanned < 4*maxScanned && bytes < maxScannedBytes && q.HTTP.Context().Err() == nil
 	})
@@ -102,11 +106,10 @@ func (d *Desk) groupDeadLetters(q *httpapi.Request) error {
 }
 
 // count adds a dead letter to its group. It counts as recent if it died after recently.
-func count(groups map[group]*groupCount, m *status.Browsed, look bool, recently time.Time) {
-	d, _ := deathOf(m)
-	g := group{reason: clip(d.reason), origin: clip(d.queue)}
-	if look {
-		g.kind, g.messageType = kindOf(d.err), m.Properties.Type
+func count(groups map[group]*groupCount, l *deadletter.Letter, bodyBytes int64, look bool, recently time.Time) {
+	g := groupOf(l)
+	if g.reason, g.origin = clip(g.reason), clip(g.origin); !look {
+		g.kind, g.messageType = "", ""
 	}
 	c := groups[g]
 	if c == nil && len(groups) >= maxGroups {
@@ -114,22 +117,22 @@ func count(groups map[group]*groupCount, m *status.Browsed, look bool, recently 
 		c = groups[g]
 	}
 	if c == nil {
-		c = &groupCount{oldest: stamp(d.at), sample: clip(d.err)}
+		c = &groupCount{oldest: stamp(l.Died), sample: clip(l.Error)}
 		groups[g] = c
 	}
 	c.messages++
-	if d.at.After(recently) {
+	if l.Died.After(recently) {
 		c.recent++
 	}
-	c.bytes += m.BodyBytes
-	c.newest = stamp(d.at)
+	c.bytes += bodyBytes
+	c.newest = stamp(l.Died)
 }
 
 // clip shortens a text that a publisher has written into a header, because many such
 // texts are held at the same time.
 func clip(s string) string {
-	if len(s) <= maxKindBytes {
+	if len(s) <= deadletter.MaxKindBytes {
 		return s
 	}
-	return strings.ToValidUTF8(strings.Clone(s[:maxKindBytes]), "")
+	return strings.ToValidUTF8(strings.Clone(s[:deadletter.MaxKindBytes]), "")
 }

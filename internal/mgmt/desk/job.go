@@ -2,15 +2,15 @@ package desk
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/deadletter"
+	"github.com/warrenmq/warren/internal/core/exchange"
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
@@ -27,45 +27,26 @@ const (
 	// jobBytes is the maximum memory of a job: a batch that ends with a large message,
 	// both as it was taken and as it is published.
 	jobBytes = 2 * (batchBytes + wholeBytes)
-	// confirmWithin is how long the confirms of a batch may take.
-	confirmWithin = time.Minute
-	// maxOrderBytes is the longest order with which a job can be resumed.
-	maxOrderBytes = 16 << 10
 	// maxProblems is how many problems a job remembers, and maxReached how many queues.
 	maxProblems = 20
 	maxReached  = 100
 )
 
-// order says what a job has to do.
-type order struct {
-	action      string // redrive, undo, move, copy or delete
-	vhost, name string // the queue
-	user        rights.User
-	filter      *filter
-	target      *target // nil: for redrive, the queue where each message died
-	edit        *edit
-	rate        int // messages per second, 0 for no limit
-	dryRun      bool
-	undoes      string // the id of the job whose redrive is undone
-	resumes     *job   // the job of which this one does the rest, or nil
-	after       string // a resumed copy begins after the message with this id; "" means at the head
-	body        []byte // the order as JSON, with which the job can be resumed
-	shortened   bool   // the order was too long, so body lacks filter and edit
-}
-
 // progress says how far a job has got.
 type progress struct {
-	state    string // counting, running, done, cancelled, interrupted or failed
-	matched  int    // messages that it has selected
-	done     int
-	skipped  int // messages that have gone meanwhile, or that no queue accepted; the latter are still in place
-	problems []string
-	reached  []reached // of a redrive: where the messages went, if it names queues and no exchange
-	copied   string    // of a copy: the id of the last message that it has published, "" at first
-	changes  string    // of a dry run with an edit: what it changes in the first message
-	resumed  string    // the id of the job that does the rest, or ""
-	began    time.Time
-	ended    time.Time // zero while the job runs
+	state      string // counting, running, done, cancelled, interrupted or failed
+	matched    int    // messages that it has selected
+	done       int
+	duplicates int // of those that are done: not sent, because a copy of them was
+	skipped    int // messages that have gone meanwhile, or that no queue accepted; the latter are still in place
+	problems   []string
+	notes      []string  // how copies differ from their originals
+	reached    []reached // of a redrive: where the messages went, if it names queues and no exchange
+	copied     string    // of a copy: the id of the last message that it has published, "" at first
+	changes    string    // of a dry run with an edit: what it changes in the first message
+	resumed    string    // the id of the job that does the rest, or ""
+	began      time.Time
+	ended      time.Time // zero while the job runs
 }
 
 // reached is a queue to which a job has sent messages.
@@ -74,22 +55,16 @@ type reached struct {
 	messages int
 }
 
-// keep notes the order, so that the job can be resumed. body was read from that many bytes.
-func (o *order) keep(body map[string]any, bytes int) {
-	body = maps.Clone(body)
-	delete(body, "dry_run")
-	if o.shortened = bytes > maxOrderBytes; o.shortened {
-		delete(body, "filter")
-		delete(body, "edit")
-	}
-	o.body, _ = json.Marshal(body) // it was read from JSON
-}
-
 type job struct {
 	order
 	id     string
 	desk   *Desk
 	cancel context.CancelFunc
+
+	// These belong to the job's goroutine.
+	keepsRoutes bool                         // what Config.KeepsRoutes says
+	rights      *rights.Rights               // of the user, as of the current batch
+	sent        map[deadletter.Identity]bool // with skip_duplicates: the letters of which a queue has stored a copy
 
 	mu sync.Mutex
 	progress
@@ -105,7 +80,7 @@ func (j *job) now() progress {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	p := j.progress
-	p.problems, p.reached = slices.Clone(p.problems), slices.Clone(p.reached)
+	p.problems, p.notes, p.reached = slices.Clone(p.problems), slices.Clone(p.notes), slices.Clone(p.reached)
 	return p
 }
 
@@ -118,9 +93,11 @@ func (j *job) object() httpapi.Object {
 		o[7].Value = httpapi.Object{{"exchange", t.exchange}, {"routing_key", t.key}}
 	}
 	o = o.With("filter", j.filter.object()).With("chosen", len(j.filter.ids))
-	problems := []any{}
-	for _, s := range p.problems {
-		problems = append(problems, s)
+	if j.skipCopies {
+		o = o.With("duplicates", p.duplicates)
+	}
+	if len(p.notes) > 0 {
+		o = o.With("notes", p.notes)
 	}
 	queues := []any{}
 	for _, r := range p.reached {
@@ -129,7 +106,7 @@ func (j *job) object() httpapi.Object {
 	if p.changes != "" {
 		o = o.With("changes", p.changes)
 	}
-	return append(o, httpapi.Member{"problems", problems}, httpapi.Member{"redriven_to", queues}, httpapi.Member{"resumable", j.resumable(&p)})
+	return append(o, httpapi.Member{"problems", p.problems}, httpapi.Member{"redriven_to", queues}, httpapi.Member{"resumable", j.resumable(&p)})
 }
 
 // resumable tells whether another job can do the rest of this one.
@@ -188,7 +165,20 @@ func (j *job) problem(text string) {
 	})
 }
 
+func (j *job) note(text string) {
+	j.update(func(p *progress) {
+		if !slices.Contains(p.notes, text) {
+			p.notes = append(p.notes, text)
+		}
+	})
+}
+
 func (j *job) work(ctx context.Context) error {
+	j.keepsRoutes, j.rights, j.sent = j.desk.KeepsRoutes(j.vhost), j.desk.rightsOf(j.user, j.vhost), map[deadletter.Identity]bool{}
+	defer func() { j.rights, j.sent = nil, nil }() // the job stays on the list
+	if j.desk.Hold != nil {
+		defer j.desk.Hold(j.vhost, j.name)()
+	}
 	ids, err := j.choose(ctx)
 	if err != nil {
 		return err
@@ -221,10 +211,10 @@ func (j *job) work(ctx context.Context) error {
 		}
 		// Check this here, because a copy only looks at the messages, and the broker does
 		// not check that.
-		if !j.desk.permits(j.user, j.vhost, j.name) {
+		if j.rights = j.desk.rightsOf(j.user, j.vhost); j.rights.Read(exchange.Queue, j.name) != nil {
 			return errors.New("the permission to read from the queue has been taken away")
 		}
-		n, err := j.batch(m, ids[done:min(len(ids), done+most)])
+		n, err := j.batch(ctx, m, ids[done:min(len(ids), done+most)])
 		if err != nil {
 			return err
 		}
@@ -256,9 +246,9 @@ func (j *job) preview(ctx context.Context, ids []status.MessageID) error {
 	if err != nil || !ok {
 		return err
 	}
-	p, _ := j.outgoing(&m)
-	text, _ := text(p.Properties.Headers, hdrEdited)
-	j.update(func(p *progress) { p.changes = text })
+	c, _ := j.outgoing(&m)
+	header, _ := c.Properties.Headers.Get(hdrEdited)
+	j.update(func(p *progress) { p.changes, _ = header.(string) })
 	return nil
 }
 
@@ -280,23 +270,34 @@ func (j *job) choose(ctx context.Context) (ids []status.MessageID, err error) {
 		return nil, errors.New("the queue does not exist any more")
 	}
 	s := h.Status()
+	if j.desk.Hold != nil && j.dryRun && j.filter.selectsAll() && j.edit == nil && j.after == "" {
+		// Taking the messages would mark them as redelivered, and their number is known without that.
+		j.update(func(p *progress) { p.matched = min(s.Ready, maxJobMessages) })
+		if j.action != "delete" && !j.keepsRoutes && (j.target == nil || j.target.exchange == "") {
+			j.note(noteOtherBroker)
+		}
+		return nil, nil
+	}
 	left := s.Ready + s.Unacked + s.Delayed + s.DeadLettering // do not select messages that arrive later
 	from, err := j.desk.start(j.after)
 	if err != nil {
 		return nil, err
 	}
 	scanned := 0
-	_, more, err := j.desk.Broker.Browse(j.vhost, j.name, from, j.filter.bodyBytes(), func(m *status.Browsed) bool {
+	_, more, err := j.desk.Broker.Browse(j.vhost, j.name, from, j.bodyBytes(), func(m *status.Browsed) bool {
 		scanned++
 		if m.ID == from {
 			return true // it is copied already
 		}
-		if m.State == queue.Ready && m.Unreadable == "" && j.filter.matches(m) {
+		if m.State == queue.Ready && m.Unreadable == "" && j.filter.matches(m, letterOf(j.name, m)) {
 			if j.action != "delete" && m.BodyBytes > wholeBytes {
 				j.problem(fmt.Sprintf("messages of more than %d MiB stay where they are", wholeBytes>>20))
 			} else {
 				ids = append(ids, m.ID)
 				j.update(func(p *progress) { p.matched++ })
+				if j.dryRun && j.action != "delete" {
+					j.foresee(m)
+				}
 			}
 		}
 		left--
@@ -311,111 +312,23 @@ func (j *job) choose(ctx context.Context) (ids []status.MessageID, err error) {
 	return ids, errors.Join(err, ctx.Err())
 }
 
-// taken is a message that the current batch has taken.
-type taken struct {
-	tag, number uint64
-	published   bool
-	to          string // the queue it was redriven to, "" if it went to an exchange
+// bodyBytes is how much of each body choose needs.
+func (j *job) bodyBytes() int {
+	if j.dryRun && j.skipCopies {
+		return wholeBytes
+	}
+	return j.filter.bodyBytes()
 }
 
-// batch works on some messages and returns how many it has handled. It publishes all of
-// them, waits for the confirms, and removes the originals of those that have arrived.
-func (j *job) batch(m Mover, ids []status.MessageID) (n int, err error) {
-	var messages []status.Message
-	var batch []taken
-	bytes := 0
-	for _, id := range ids {
-		if bytes >= batchBytes {
-			break
+// foresee notes in a dry run what the job would report about a message.
+func (j *job) foresee(m *status.Browsed) {
+	if id, ok := j.identityOf(m); ok {
+		if j.sent[id] {
+			j.update(func(p *progress) { p.duplicates++ })
 		}
-		n++
-		msg, tag, ok, err := j.take(m, id)
-		if err != nil {
-			return n, err
-		}
-		if !ok {
-			j.update(func(p *progress) { p.skipped++ })
-			continue
-		}
-		messages, batch = append(messages, msg), append(batch, taken{tag: tag})
-		bytes += len(msg.Body)
+		j.sent[id] = true
 	}
-	if j.action != "delete" {
-		for i := range messages {
-			p, ok := j.outgoing(&messages[i])
-			if !ok {
-				j.problem("some messages do not say in which queue they died: choose a target")
-				continue
-			}
-			if batch[i].number, err = m.Publish(p); err != nil {
-				return n, err
-			}
-			batch[i].published = true
-			if j.action == "redrive" && p.Exchange == "" {
-				batch[i].to = p.Key
-			}
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), confirmWithin)
-		defer cancel()
-		if err := m.Wait(ctx); err != nil {
-			return n, err
-		}
+	if _, ok := j.outgoing(m); !ok && j.action == "redrive" {
+		j.problem(problemNoOrigin)
 	}
-	return n, j.end(m, batch)
-}
-
-// take gets a message. For a copy, it only reads the message.
-func (j *job) take(m Mover, id status.MessageID) (msg status.Message, tag uint64, ok bool, err error) {
-	switch j.action {
-	case "delete":
-		tag, ok, err = m.TakeUnread(j.name, id)
-		return msg, tag, ok, err
-	case "copy":
-		msg, ok, err = j.read(id)
-		return msg, 0, ok, err
-	}
-	return m.Take(j.name, id)
-}
-
-// read reads a message without taking it.
-func (j *job) read(id status.MessageID) (msg status.Message, ok bool, err error) {
-	_, _, err = j.desk.Broker.Browse(j.vhost, j.name, id, wholeBytes, func(b *status.Browsed) bool {
-		if b.ID == id && b.Unreadable == "" && b.BodyBytes <= wholeBytes {
-			msg, ok = status.Message{Exchange: b.Exchange, Key: b.Key, Properties: b.Properties, Body: b.Body}, true
-		}
-		return false
-	})
-	return msg, ok, err
-}
-
-// end acknowledges the messages that have arrived, and returns the others to the queue.
-func (j *job) end(m Mover, batch []taken) error {
-	var done, back []uint64
-	for _, t := range batch {
-		arrived, refused := j.action == "delete", false
-		if t.published {
-			arrived, refused = m.Outcome(t.number)
-		}
-		if arrived {
-			done = append(done, t.tag)
-			if t.to != "" {
-				j.update(func(p *progress) { p.reach(t.to) })
-			}
-			continue
-		}
-		back = append(back, t.tag)
-		if refused {
-			j.problem("a target is full and refuses messages")
-		} else if t.published {
-			j.problem("no queue takes some of the messages: the target does not exist, or nothing is bound to it")
-		}
-	}
-	if j.action != "copy" {
-		if err := errors.Join(m.Settle(done...), m.GiveBack(back...)); err != nil {
-			return err
-		}
-	}
-	// Count the messages only now, so that the queue already agrees with the numbers.
-	j.update(func(p *progress) { p.done, p.skipped = p.done+len(done), p.skipped+len(back) })
-	return nil
 }

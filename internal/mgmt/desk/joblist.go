@@ -69,16 +69,12 @@ func OpenJobs(fsys vfs.FS, path string, logger *slog.Logger) *Jobs {
 
 // restore makes a job of what the file says about it.
 func (s *Jobs) restore(f *jobfile.Job) (*job, error) {
-	body, err := httpapi.ParseObject(f.Order)
-	if err != nil {
-		return nil, err
-	}
 	o := order{vhost: f.VHost, name: f.Queue, user: rights.User{Name: f.User}, body: f.Order, shortened: f.Shortened}
-	if err := o.read(body); err != nil {
+	if err := o.restore(); err != nil {
 		return nil, err
 	}
 	for _, j := range s.list {
-		if o.undoes != "" && j.id == o.undoes {
+		if o.job != "" && j.id == o.job {
 			o.target = &target{key: j.name}
 		}
 	}

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"time"
 	"unicode/utf8"
 
+	"github.com/warrenmq/warren/internal/core/deadletter"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
 )
@@ -64,8 +66,8 @@ func (d *Desk) listMessages(q *httpapi.Request) error {
 	next, more, err := d.Broker.Browse(vhost, name, from, max(truncate, f.bodyBytes()), func(m *status.Browsed) bool {
 		scanned++
 		bytes += len(m.Body)
-		if f.matches(m) {
-			rows = append(rows, messageObject(m, truncate, look))
+		if l := letterOf(name, m); f.matches(m, l) {
+			rows = append(rows, messageObject(m, l, truncate, look))
 			shown += min(len(m.Body), truncate) + len(m.Properties.AppendTo(nil))
 		}
 		return len(rows) < count && shown < maxAnswerBytes && scanned < maxScanned && bytes < maxScannedBytes && q.HTTP.Context().Err() == nil
@@ -129,7 +131,10 @@ func (d *Desk) getMessage(q *httpapi.Request) error {
 	look := d.mayLook(&q.Caller, vhost, name)
 	_, _, err = d.Broker.Browse(vhost, name, id, wholeBytes, func(m *status.Browsed) bool {
 		if m.ID == id {
-			found = messageObject(m, wholeBytes, look)
+			l := letterOf(name, m)
+			if found = messageObject(m, l, wholeBytes, look); look && m.Unreadable == "" {
+				found = found.With("editable", editable(l))
+			}
 		}
 		return false
 	})
@@ -145,22 +150,21 @@ func (d *Desk) getMessage(q *httpapi.Request) error {
 
 // messageObject uses the names of RabbitMQ's answer to get, and adds some. A caller who
 // may not see the content gets neither properties nor payload.
-func messageObject(m *status.Browsed, truncate int, look bool) httpapi.Object {
+func messageObject(m *status.Browsed, l *deadletter.Letter, truncate int, look bool) httpapi.Object {
 	o := httpapi.Object{{"id", status.FormatMessageID(m.ID)}, {"state", stateName(m.State)}, {"payload_bytes", m.BodyBytes},
 		{"redelivered", m.Redelivered}, {"returned", m.Returned}, {"priority", m.Priority}, {"expires", stamp(m.Expires)},
 		{"exchange", m.Exchange}, {"routing_key", m.Key}}
 	if m.Unreadable != "" {
 		return o.With("unreadable", m.Unreadable)
 	}
-	dead, isDead := deathOf(m)
 	if !look {
-		if isDead {
-			o = o.With("death", httpapi.Object{{"reason", dead.reason}, {"queue", dead.queue}, {"at", stamp(dead.at)}})
+		if l.Dead() {
+			o = o.With("death", httpapi.Object{{"reason", l.Reason}, {"queue", l.Queue}, {"at", stamp(l.Died)}})
 		}
 		return o.With("hidden", true)
 	}
-	if isDead {
-		o = o.With("death", dead.object())
+	if l.Dead() {
+		o = o.With("death", deathObject(l))
 	}
 	payload := m.Body[:min(len(m.Body), truncate)]
 	text, encoding := string(whole(payload)), "string"
@@ -169,6 +173,29 @@ func messageObject(m *status.Browsed, truncate int, look bool) httpapi.Object {
 	}
 	return append(o, httpapi.Member{"properties", httpapi.PropertiesObject(&m.Properties)}, httpapi.Member{"payload", text},
 		httpapi.Member{"payload_encoding", encoding})
+}
+
+// deathObject says why a message died. Its history has the toolkit's attempts, or else the server's record.
+func deathObject(l *deadletter.Letter) httpapi.Object {
+	history := []httpapi.Object{}
+	for _, a := range l.History {
+		history = append(history, httpapi.Object{{"number", a.Number}, {"at", stamp(a.At)}, {"queue", l.Queue}, {"text", a.Error}})
+	}
+	if len(history) == 0 {
+		for _, d := range l.Deaths {
+			history = append(history, httpapi.Object{{"number", d.Count}, {"at", stamp(d.At)}, {"queue", d.Queue}, {"text", d.Reason}})
+		}
+	}
+	return httpapi.Object{{"reason", l.Reason}, {"queue", l.Queue}, {"exchange", l.Exchange}, {"routing_key", l.Key},
+		{"error", l.Error}, {"attempts", l.Attempts}, {"at", stamp(l.Died)}, {"history", history}}
+}
+
+// stamp formats a time as the management API does: milliseconds since 1970, or null.
+func stamp(t time.Time) any {
+	if t.IsZero() {
+		return nil
+	}
+	return t.UnixMilli()
 }
 
 // whole removes an incomplete character at the end of a text that was cut off.

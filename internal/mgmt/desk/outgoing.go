@@ -1,189 +1,124 @@
 package desk
 
 import (
-	"bytes"
-	"encoding/base64"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/deadletter"
+	"github.com/warrenmq/warren/internal/core/exchange"
 	"github.com/warrenmq/warren/internal/core/status"
-	"github.com/warrenmq/warren/internal/mgmt/httpapi"
 )
 
-// target is the destination of messages.
-type target struct{ exchange, key string }
+// maxBeforeBytes bounds the headers about its death that a redriven message keeps for an undo. If they
+// are larger, it keeps none.
+const maxBeforeBytes = 4 << 10
 
-// edit says what to change in each message.
-type edit struct {
-	body       []byte // nil: do not change it
-	properties *amqp.Properties
-}
-
-// hdrJob is a header of redriven messages. It contains the id of the job, by which they
-// can be found again.
-const hdrJob = "warren-job"
-
-// hdrBefore is a header of redriven messages. It contains the headers about their death,
-// which an undo restores. If these are larger than maxBeforeBytes, they are not kept.
+// These notes say how a copy differs from its original, in a dry run as well.
 const (
-	hdrBefore      = "warren-before"
-	maxBeforeBytes = 4 << 10
+	noteOtherBroker = "this broker cannot keep the exchange and routing key of a message: consumers see the default exchange and the name of their queue"
+	noteNoRight     = "you may not publish to the exchange or with the key that some messages had: their consumers see the default exchange and the name of their queue"
+	noteCC          = "the header CC is removed, because it would route the message to other queues again"
+	noteUserID      = "the property user_id is removed, because you may not publish as that user"
 )
 
-// outgoing builds the message to publish. ok is false if its destination is not known.
-func (j *job) outgoing(m *status.Message) (p status.Publication, ok bool) {
-	p = status.Publication{Exchange: m.Exchange, Key: m.Key, Properties: m.Properties, Body: m.Body}
+// outgoing builds the copy of a message. ok is false if its destination is not known.
+func (j *job) outgoing(m *status.Browsed) (c status.Move, ok bool) {
+	c.Properties, c.Body = m.Properties, m.Body
+	l, change := letterOf(j.name, m), ""
 	if e := j.edit; e != nil {
+		c.Properties = e.apply(&m.Properties)
 		if e.body != nil {
-			p.Body = e.body
+			c.Body = e.body
 		}
-		if e.properties != nil {
-			p.Properties = *e.properties
-			p.Properties.Headers = withTypes(p.Properties.Headers, m.Properties.Headers)
-		}
-		if text := changes(&m.Properties, &p.Properties, m.Body, p.Body); text != "" {
-			p.Properties.Headers = slices.Clone(p.Properties.Headers).Set(hdrEdited, text)
-			p.Properties.Flags |= amqp.FlagHeaders
-		}
+		change = changes(&m.Properties, &c.Properties, m.Body, c.Body)
 	}
+	had := status.Route{Exchange: m.Exchange, Key: m.Key}
 	if j.action == "redrive" {
-		d, _ := deathOf(&status.Browsed{Properties: m.Properties})
-		p.Exchange, p.Key = "", d.queue // to that queue only, not to the others that got the original publish
-		p.Properties.Headers = j.anotherLife(p.Properties.Headers, m.Properties.Headers, &d)
-		p.Properties.Flags |= amqp.FlagHeaders
+		had = status.Route{Exchange: l.Exchange, Key: l.Key}
+		c.Key = l.Queue // to that queue only, not to the others that got the original publish
 	}
-	if j.action == "undo" {
-		p.Properties.Headers = lifeBefore(m.Properties.Headers)
-	}
-	if p.Properties.UserID != j.user.Name { // the broker would refuse another user's name
-		p.Properties.Flags &^= amqp.FlagUserID
-		p.Properties.UserID = ""
-	}
-	// These headers name additional queues. The original publisher may not have had the
-	// permission to write to queues of these names in the new place, and the caller has
-	// chosen a single target.
-	p.Properties.Headers = p.Properties.Headers.Delete("CC").Delete("BCC")
 	if t := j.target; t != nil {
-		p.Exchange, p.Key = t.exchange, t.key
-		return p, true
+		c.Exchange, c.Key = t.exchange, t.key
 	}
-	return p, p.Key != ""
+	keepsRoute := j.keepRoute(&c, had)
+	switch j.action {
+	case "redrive":
+		if j.edit != nil && j.edit.properties != nil {
+			l.Properties = c.Properties
+			l.Properties.Headers = deadletter.Select(c.Properties.Headers, deadletter.FromPublisher)
+		}
+		c.Properties, c.Again = j.redriven(l, m.Properties.Headers, keepsRoute), true
+	case "undo":
+		c.Properties.Headers, c.Again = undone(m.Properties.Headers), true
+	}
+	c.Properties.Headers = deadletter.Select(c.Properties.Headers, func(name string) bool {
+		return name != "BCC" && (keepsRoute || name != "CC")
+	})
+	if change != "" {
+		c.Properties.Headers = c.Properties.Headers.Set(hdrEdited, change)
+		c.Properties.Flags |= amqp.FlagHeaders
+	}
+	p := &c.Properties
+	if p.Flags&amqp.FlagUserID != 0 && p.UserID != j.user.Name && (!j.anyUserID || p.UserID != m.Properties.UserID) {
+		p.Flags, p.UserID = p.Flags&^amqp.FlagUserID, ""
+		j.note(noteUserID)
+	}
+	return c, c.Exchange != "" || c.Key != ""
 }
 
-// withTypes returns a copy of edited headers, in which those that have not changed are as they were. JSON knows only one
-// type of integer, and a consumer in Java that expects an Integer fails if it gets a Long.
-func withTypes(edited, was amqp.Table) amqp.Table {
-	edited = slices.Clone(edited)
-	for i, f := range edited {
-		if v, ok := was.Get(f.Key); ok && bytes.Equal(httpapi.AppendJSON(nil, f.Value), httpapi.AppendJSON(nil, v)) {
-			edited[i].Value = v
+// keepRoute lets the consumer of a copy see the route that the message had, if the broker and the user's
+// rights allow that. A copy for an exchange shows that exchange, because the user has chosen its route.
+func (j *job) keepRoute(c *status.Move, had status.Route) (kept bool) {
+	if c.Exchange != "" {
+		had = status.Route{Exchange: c.Exchange, Key: c.Key}
+	}
+	cc, hasCC := c.Properties.Headers.Get("CC")
+	why := noteOtherBroker
+	if j.keepsRoutes {
+		if why = noteNoRight; j.mayPublish(had, cc) {
+			c.Shown = &had
+			return true
 		}
 	}
-	return edited
+	if had != (status.Route{Exchange: c.Exchange, Key: c.Key}) {
+		j.note(why)
+	}
+	if hasCC {
+		j.note(noteCC)
+	}
+	return false
 }
 
-// anotherLife returns the headers of a redriven message. These are the given ones without those
-// about its death, which come from the dead letter's headers and are kept for an undo. For
-// package reliable they also say how often the message was redriven, and where it was
-// published.
-func (j *job) anotherLife(given, dead amqp.Table, d *death) amqp.Table {
-	kept, before := amqp.Table{}, amqp.Table{}
-	for _, f := range given {
-		if !strings.HasPrefix(f.Key, oursPrefix) && !aboutDeath(f.Key) {
-			kept = append(kept, f)
-		}
-	}
-	ours := false
-	for _, f := range dead {
-		switch isOurs := strings.HasPrefix(f.Key, oursPrefix); {
-		case !isOurs && !aboutDeath(f.Key):
-		case f.Key != hdrJob && f.Key != hdrBefore:
-			before = append(before, f)
-			ours = ours || isOurs
-		}
-	}
-	if ours {
-		kept = kept.Set(hdrGeneration, number(dead, hdrGeneration)+1).Set(hdrExchange, d.exchange).Set(hdrKey, d.key)
-	}
-	if all := (amqp.Properties{Flags: amqp.FlagHeaders, Headers: before}); len(all.AppendTo(nil)) <= maxBeforeBytes {
-		kept = kept.Set(hdrBefore, before)
-	}
-	return kept.Set(hdrJob, j.id)
+// mayPublish tells whether the user could publish a message with this route and this header CC.
+func (j *job) mayPublish(r status.Route, cc any) bool {
+	keys, _ := cc.(amqp.Array)
+	return j.rights.Write(exchange.Exchange, r.Exchange) == nil && !slices.ContainsFunc(append(amqp.Array{r.Key}, keys...), func(key any) bool {
+		s, ok := key.(string)
+		return ok && j.rights.WriteTopic(r.Exchange, s) != nil
+	})
 }
 
-// lifeBefore undoes anotherLife.
-func lifeBefore(h amqp.Table) amqp.Table {
-	kept := amqp.Table{}
-	for _, f := range h {
-		if !strings.HasPrefix(f.Key, oursPrefix) && !aboutDeath(f.Key) {
-			kept = append(kept, f)
-		}
+// redriven returns the properties of a redriven message, with what an undo needs. dead are the headers
+// that it has as a dead letter.
+func (j *job) redriven(l *deadletter.Letter, dead amqp.Table, keepsRoute bool) amqp.Properties {
+	p := l.Redriven(deadletter.RedriveOptions{KeepsRoute: keepsRoute})
+	before := deadletter.Select(dead, func(name string) bool {
+		return !deadletter.FromPublisher(name) && name != deadletter.HeaderJob && name != deadletter.HeaderBefore
+	})
+	// An undo cannot restore the route by which the letter came, so headers say what only that has said.
+	if later := deadletter.Read(j.name, deadletter.Message{Properties: amqp.Properties{Headers: before}}); later.Queue != l.Queue || later.Key != l.Key || later.Exchange != l.Exchange {
+		before = before.Set(deadletter.HeaderQueue, l.Queue).Set(deadletter.HeaderReason, l.Reason).Set(deadletter.HeaderExchange, l.Exchange).Set(deadletter.HeaderKey, l.Key)
 	}
-	v, _ := h.Get(hdrBefore)
+	if len(amqp.AppendTable(nil, before)) <= maxBeforeBytes {
+		p.Headers = p.Headers.Set(deadletter.HeaderBefore, before)
+	}
+	p.Headers = p.Headers.Set(deadletter.HeaderJob, j.id)
+	return p
+}
+
+// undone returns the headers that a redriven message had as a dead letter.
+func undone(h amqp.Table) amqp.Table {
+	v, _ := h.Get(deadletter.HeaderBefore)
 	before, _ := v.(amqp.Table)
-	return append(kept, before...)
-}
-
-// aboutDeath tells whether a header was added by the broker or a job, or would route the
-// message elsewhere.
-func aboutDeath(name string) bool {
-	switch name {
-	case "x-death", "x-delivery-count", "x-acquired-count", "CC", "BCC", hdrJob, hdrBefore:
-		return true
-	}
-	return strings.HasPrefix(name, "x-first-death-") || strings.HasPrefix(name, "x-last-death-")
-}
-
-// parseTarget reads {"queue": NAME} or {"exchange": NAME, "routing_key": KEY}.
-func parseTarget(v any) (*target, error) {
-	given, ok := v.(map[string]any)
-	if !ok {
-		return nil, httpapi.BadRequest("target has to be an object")
-	}
-	if name, ok := given["queue"].(string); ok && name != "" && len(given) == 1 {
-		return &target{key: name}, nil
-	}
-	exchange, isExchange := given["exchange"].(string)
-	key, isKey := given["routing_key"].(string)
-	if !isExchange || !isKey || len(given) != 2 || exchange == "" && key == "" {
-		return nil, httpapi.BadRequest(`target has to be {"queue": NAME} or {"exchange": NAME, "routing_key": KEY}`)
-	}
-	return &target{exchange, key}, nil
-}
-
-func parseEdit(v any) (*edit, error) {
-	given, ok := v.(map[string]any)
-	if !ok {
-		return nil, httpapi.BadRequest("edit has to be an object")
-	}
-	e := &edit{}
-	for name, value := range given {
-		switch name {
-		case "payload":
-			text, ok := value.(string)
-			if !ok {
-				return nil, httpapi.BadRequest("payload has to be a string")
-			}
-			e.body = []byte(text)
-			if given["payload_encoding"] == "base64" {
-				b, err := base64.StdEncoding.DecodeString(text)
-				if err != nil {
-					return nil, httpapi.BadRequest("payload is not in base64: " + err.Error())
-				}
-				e.body = b
-			}
-		case "payload_encoding":
-		case "properties":
-			p, err := httpapi.ParseProperties(value)
-			if err != nil {
-				return nil, err
-			}
-			e.properties = &p
-		default:
-			return nil, httpapi.BadRequest(fmt.Sprintf("%q cannot be edited, only payload and properties", name))
-		}
-	}
-	return e, nil
+	return append(deadletter.Select(h, deadletter.FromPublisher), before...)
 }
