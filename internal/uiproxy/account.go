@@ -3,8 +3,8 @@ package uiproxy
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
-	"slices"
 	"sync"
 	"time"
 
@@ -18,7 +18,9 @@ import (
 	"github.com/warrenmq/warren/internal/mgmt/desk"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
 	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/mover"
 	"github.com/warrenmq/warren/internal/rights"
+	"github.com/warrenmq/warren/internal/samebroker"
 )
 
 const (
@@ -28,6 +30,8 @@ const (
 	// dialWithin that of connecting.
 	askWithin  = 10 * time.Second
 	dialWithin = 10 * time.Second
+	// checkWithin limits the check that both addresses are one broker.
+	checkWithin = time.Minute
 	// vhostsFor is how long the list of virtual hosts is used before it is read again.
 	vhostsFor = 10 * time.Second
 )
@@ -41,18 +45,21 @@ type account struct {
 	router         *httpapi.Router // handles the paths that RabbitMQ's API does not have
 	desk           *desk.Desk
 
+	opening sync.Mutex // held while a connection is opened; taken before mu
+
 	mu          sync.Mutex
 	used        time.Time
 	catalog     *catalog.Catalog
 	asked       time.Time // when the catalog was read
 	connections map[string]*client.Connection
 	holds       map[[2]string]*hold // by virtual host and queue
+	users       map[[2]string]int   // requests and jobs that work on a hold, which stays meanwhile
 }
 
 // newAccount logs in to RabbitMQ, which checks the password.
 func (s *Server) newAccount(ctx context.Context, name, password string) (*account, error) {
 	a := &account{server: s, name: name, password: password, api: s.api.As(name, password), used: s.Now(),
-		connections: make(map[string]*client.Connection), holds: make(map[[2]string]*hold)}
+		connections: make(map[string]*client.Connection), holds: make(map[[2]string]*hold), users: make(map[[2]string]int)}
 	who, err := a.api.Whoami(ctx)
 	if err != nil {
 		return nil, err
@@ -66,7 +73,10 @@ func (s *Server) newAccount(ctx context.Context, name, password string) (*accoun
 	a.router = httpapi.New(httpapi.Config{Users: users, Catalog: a.Catalog, Now: s.Now, Logger: s.Logger, Hosts: s.Hosts,
 		HoldMemory: func(context.Context, int64) (func(), bool) { return func() {}, true }, Title: "warren ui"})
 	a.desk = desk.New(a.router, desk.Config{Broker: a, Jobs: s.jobs, Start: start, Now: s.Now, Logger: s.Logger,
-		NewMover: func(vhost string, _ rights.User) (desk.Mover, error) { return a.newMover(vhost) }})
+		KeepsRoutes: a.keepsRoutes, Hold: func(vhost, queue string) func() { return a.use(vhost, queue, true) },
+		NewMover: func(vhost string, _ rights.User) (desk.Mover, error) {
+			return &jobMover{account: a, vhost: vhost, taken: make(map[uint64]*held)}, nil
+		}})
 	return a, nil
 }
 
@@ -152,17 +162,52 @@ func (a *account) inspect(vhost, queue string) (client.Queue, error) {
 }
 
 func (a *account) countHeld(vhost, queue string) int {
-	a.mu.Lock()
-	h := a.holds[[2]string{vhost, queue}]
-	a.mu.Unlock()
-	if h == nil || h.channel.IsClosed() {
-		return 0
+	if h := a.holdOf(vhost, queue); h != nil {
+		return h.count()
 	}
-	return h.count()
+	return 0
+}
+
+// holdOf returns the hold of a queue, or nil if there is none or its channel has ended.
+func (a *account) holdOf(vhost, queue string) *hold {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if h := a.holds[[2]string{vhost, queue}]; h != nil && !h.channel.IsClosed() {
+		return h
+	}
+	return nil
+}
+
+// use keeps the hold of a queue until done is called. With giveBack, done returns its messages at once,
+// unless somebody else works on them.
+func (a *account) use(vhost, queue string, giveBack bool) (done func()) {
+	key := [2]string{vhost, queue}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.users[key]++
+	return func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if a.users[key]--; a.users[key] > 0 {
+			return
+		}
+		delete(a.users, key)
+		if h := a.holds[key]; h != nil && giveBack {
+			h.release()
+			delete(a.holds, key)
+		}
+	}
+}
+
+// keepsRoutes reports whether the broker is a WarrenMQ after all.
+func (a *account) keepsRoutes(vhost string) bool {
+	c, err := a.connection(vhost)
+	return err == nil && mover.Extended(c)
 }
 
 // Browse implements desk.Broker. It holds the messages that it shows.
 func (a *account) Browse(vhost, queue string, from status.MessageID, _ int, each func(*status.Browsed) bool) (status.MessageID, bool, error) {
+	defer a.use(vhost, queue, false)()
 	h, err := a.hold(vhost, queue)
 	if err != nil {
 		return 0, false, serverError(err)
@@ -173,6 +218,9 @@ func (a *account) Browse(vhost, queue string, from status.MessageID, _ int, each
 
 // serverError converts an error from RabbitMQ to the type that the desk expects.
 func serverError(err error) error {
+	if errors.Is(err, samebroker.ErrDifferent) {
+		return amqp.ChannelError(amqp.PreconditionFailed, "%s", err)
+	}
 	var e *client.Error
 	if errors.As(err, &e) {
 		return amqp.ChannelError(uint16(e.Code), "%s", e.Reason)
@@ -180,43 +228,67 @@ func serverError(err error) error {
 	return err
 }
 
-// connection returns an open connection to a virtual host.
+// connection returns an open connection to a virtual host, for taking messages. It refuses another
+// broker than the one whose API the page shows.
 func (a *account) connection(vhost string) (*client.Connection, error) {
+	a.opening.Lock()
+	defer a.opening.Unlock()
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	if c := a.connections[vhost]; c != nil && !c.IsClosed() {
+	c := a.connections[vhost]
+	a.mu.Unlock()
+	if c != nil && !c.IsClosed() {
 		return c, nil
 	}
-	uri := a.server.amqp
-	uri.Username, uri.Password, uri.Vhost = a.name, a.password, vhost
-	config := client.Config{TLSClientConfig: a.server.AMQPTLS, Heartbeat: 10 * time.Second, Dial: client.DefaultDial(dialWithin),
-		SASL: []client.Authentication{&client.PlainAuth{Username: a.name, Password: a.password}}, Vhost: vhost, Properties: client.NewConnectionProperties()}
-	config.Properties.SetClientConnectionName("warren ui")
-	c, err := client.DialConfig(uri.String(), config)
+	ctx, cancel := context.WithTimeout(context.Background(), checkWithin)
+	defer cancel()
+	url, config := a.login(vhost)
+	if err := samebroker.Check(ctx, a.api, url, config); err != nil {
+		return nil, fmt.Errorf("nothing is changed unless --url and --api of warren ui are the same broker: %w", err)
+	}
+	c, err := mover.Dial(url, config)
 	if err != nil {
 		return nil, err
 	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	a.connections[vhost] = c
 	return c, nil
 }
 
-// hold returns the hold of a queue, which is empty at first.
+// login returns how the user connects to a virtual host.
+func (a *account) login(vhost string) (url string, config client.Config) {
+	uri := a.server.amqp
+	uri.Username, uri.Password, uri.Vhost = a.name, a.password, vhost
+	config = client.Config{TLSClientConfig: a.server.AMQPTLS, Heartbeat: 10 * time.Second, Dial: client.DefaultDial(dialWithin),
+		SASL: []client.Authentication{&client.PlainAuth{Username: a.name, Password: a.password}}, Vhost: vhost, Properties: client.NewConnectionProperties()}
+	config.Properties.SetClientConnectionName("warren ui")
+	return uri.String(), config
+}
+
+// hold returns the hold of a queue, which is empty at first. The caller has called use.
 func (a *account) hold(vhost, queue string) (*hold, error) {
+	if h := a.holdOf(vhost, queue); h != nil {
+		return h, nil
+	}
 	c, err := a.connection(vhost)
+	if err != nil {
+		return nil, err
+	}
+	single, err := a.mayHold(c, vhost, queue)
 	if err != nil {
 		return nil, err
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	key := [2]string{vhost, queue}
-	if h := a.holds[key]; h != nil && !h.channel.IsClosed() {
+	if h := a.holds[key]; h != nil && !h.channel.IsClosed() { // another request was quicker
 		return h, nil
 	}
 	ch, err := c.Channel()
 	if err != nil {
 		return nil, err
 	}
-	h := &hold{queue: queue, channel: ch, byID: make(map[status.MessageID]int), used: time.Now()}
+	h := &hold{queue: queue, channel: ch, byID: make(map[status.MessageID]int), used: time.Now(), single: single}
 	a.holds[key] = h
 	return h, nil
 }
@@ -228,7 +300,7 @@ func (a *account) tidy(all bool) (left int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for key, h := range a.holds {
-		if h.idle(all) {
+		if a.users[key] == 0 && (all || h.idle()) {
 			h.release()
 			delete(a.holds, key)
 			continue
@@ -239,12 +311,11 @@ func (a *account) tidy(all bool) (left int) {
 	return left
 }
 
-// idle reports whether the messages can be returned. No job may be working on them, and
-// they must be unwanted or nobody has looked at them lately.
-func (h *hold) idle(unwanted bool) bool {
+// idle reports whether nobody has looked at the messages lately.
+func (h *hold) idle() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return (unwanted || time.Since(h.used) > holdIdle) && !slices.ContainsFunc(h.messages, func(m *held) bool { return m.out })
+	return time.Since(h.used) > holdIdle
 }
 
 // close ends the jobs, returns all messages, and disconnects.

@@ -1,106 +1,95 @@
 package uiproxy
 
 import (
-	"maps"
+	"encoding/binary"
 	"slices"
 	"time"
 
 	client "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/amqpconv"
+	"github.com/warrenmq/warren/internal/mover"
 )
 
-// tableOf sorts the entries by name, because the client library has lost their order.
-func tableOf(t client.Table) amqp.Table {
-	out := make(amqp.Table, 0, len(t))
-	for _, name := range slices.Sorted(maps.Keys(t)) {
-		out = append(out, amqp.Field{Key: name, Value: valueOf(t[name])})
-	}
-	return out
-}
+// lengthBytes is the size of the length with which an encoded table begins.
+const lengthBytes = 4
 
-func valueOf(v any) any {
-	switch v := v.(type) {
-	case client.Table:
-		return tableOf(v)
-	case []any:
-		out := make(amqp.Array, len(v))
-		for i := range v {
-			out[i] = valueOf(v[i])
-		}
-		return out
-	case time.Time:
-		return amqp.Timestamp(v.Unix())
-	case client.Decimal:
-		return amqp.Decimal{Scale: v.Scale, Value: v.Value}
-	case int:
-		return int64(v)
-	}
-	return v
-}
-
-func clientTable(t amqp.Table) client.Table {
-	out := make(client.Table, len(t))
-	for _, f := range t {
-		if _, twice := out[f.Key]; !twice {
-			out[f.Key] = clientValue(f.Value)
-		}
-	}
-	return out
-}
-
-func clientValue(v any) any {
-	switch v := v.(type) {
-	case amqp.Table:
-		return clientTable(v)
-	case amqp.Array:
-		out := make([]any, len(v))
-		for i := range v {
-			out[i] = clientValue(v[i])
-		}
-		return out
-	case amqp.Timestamp:
-		return time.Unix(int64(v), 0)
-	case amqp.Decimal:
-		return client.Decimal{Scale: v.Scale, Value: v.Value}
-	case uint16: // the client library cannot write this type
-		return int32(v)
-	case uint32:
-		return int64(v)
-	}
-	return v
-}
-
-// propertiesOf returns the properties of a delivery. The client library does not
-// distinguish an empty property from a missing one, so both count as missing.
+// propertiesOf returns the properties of a delivery on a connection of package mover, as they are
+// stored: with what the client library would lose, and without the counts that a quorum queue adds.
 func propertiesOf(d *client.Delivery) amqp.Properties {
-	p := amqp.Properties{ContentType: d.ContentType, ContentEncoding: d.ContentEncoding, DeliveryMode: d.DeliveryMode, Priority: d.Priority,
-		CorrelationID: d.CorrelationId, ReplyTo: d.ReplyTo, Expiration: d.Expiration, MessageID: d.MessageId, Type: d.Type, UserID: d.UserId, AppID: d.AppId}
-	if len(d.Headers) > 0 {
-		p.Headers = tableOf(d.Headers)
+	exact := mover.ExactOf(d.Headers)
+	p := amqpconv.Properties(d)
+	p.Headers = p.Headers.Delete(mover.ExactHeader)
+	if len(exact.Fields) > 0 {
+		// Fields that no table of ours can hold stay as they came, for the mover to restore.
+		if odd, _, err := amqp.ParseTable(append(binary.BigEndian.AppendUint32(nil, uint32(len(exact.Fields))), exact.Fields...)); err == nil && !hasExact(odd) {
+			p.Headers = append(p.Headers, odd...)
+		} else {
+			p.Headers = append(p.Headers, amqp.Field{Key: mover.ExactHeader, Value: d.Headers[mover.ExactHeader]})
+		}
 	}
-	if !d.Timestamp.IsZero() {
+	if p.Headers = p.Headers.Delete("x-delivery-count").Delete("x-acquired-count"); len(p.Headers) == 0 {
+		p.Flags &^= amqp.FlagHeaders
+	}
+	if exact.Flags&amqp.FlagTimestamp != 0 { // the one that the library takes for none
 		p.Timestamp = amqp.Timestamp(d.Timestamp.Unix())
 	}
-	for flag, given := range map[uint16]bool{
-		amqp.FlagContentType: p.ContentType != "", amqp.FlagContentEncoding: p.ContentEncoding != "", amqp.FlagHeaders: len(p.Headers) > 0,
-		amqp.FlagDeliveryMode: p.DeliveryMode != 0, amqp.FlagPriority: p.Priority != 0, amqp.FlagCorrelationID: p.CorrelationID != "",
-		amqp.FlagReplyTo: p.ReplyTo != "", amqp.FlagExpiration: p.Expiration != "", amqp.FlagMessageID: p.MessageID != "",
-		amqp.FlagTimestamp: p.Timestamp != 0, amqp.FlagType: p.Type != "", amqp.FlagUserID: p.UserID != "", amqp.FlagAppID: p.AppID != "",
-	} {
-		if given {
-			p.Flags |= flag
-		}
-	}
+	p.Flags, p.ClusterID = p.Flags|exact.Flags, exact.ClusterID
 	return p
 }
 
-func publishing(p *amqp.Properties, body []byte) client.Publishing {
-	out := client.Publishing{Headers: clientTable(p.Headers), ContentType: p.ContentType, ContentEncoding: p.ContentEncoding, DeliveryMode: p.DeliveryMode,
-		Priority: p.Priority, CorrelationId: p.CorrelationID, ReplyTo: p.ReplyTo, Expiration: p.Expiration, MessageId: p.MessageID,
-		Type: p.Type, UserId: p.UserID, AppId: p.AppID, Body: body}
-	if p.Timestamp != 0 {
-		out.Timestamp = time.Unix(int64(p.Timestamp), 0)
+func hasExact(t amqp.Table) bool {
+	_, has := t.Get(mover.ExactHeader)
+	return has
+}
+
+// publishing is the inverse of propertiesOf.
+func publishing(p amqp.Properties, body []byte) client.Publishing {
+	exact := mover.Exact{ClusterID: p.ClusterID}
+	var plain amqp.Table
+	seen := map[string]bool{}
+	for _, f := range p.Headers {
+		switch {
+		case f.Key == mover.ExactHeader:
+			exact.Fields = append(exact.Fields, mover.ExactOf(client.Table{f.Key: f.Value}).Fields...)
+		case seen[f.Key] || repeatsName(f.Value):
+			exact.Fields = append(exact.Fields, amqp.AppendTable(nil, amqp.Table{f})[lengthBytes:]...)
+		default:
+			plain = append(plain, f)
+		}
+		seen[f.Key] = true
 	}
-	return out
+	for flag, empty := range map[uint16]bool{
+		amqp.FlagContentType: p.ContentType == "", amqp.FlagContentEncoding: p.ContentEncoding == "", amqp.FlagHeaders: len(p.Headers) == 0,
+		amqp.FlagDeliveryMode: p.DeliveryMode == 0, amqp.FlagPriority: p.Priority == 0, amqp.FlagCorrelationID: p.CorrelationID == "",
+		amqp.FlagReplyTo: p.ReplyTo == "", amqp.FlagExpiration: p.Expiration == "", amqp.FlagMessageID: p.MessageID == "",
+		amqp.FlagType: p.Type == "", amqp.FlagUserID: p.UserID == "", amqp.FlagAppID: p.AppID == "", amqp.FlagClusterID: true,
+		amqp.FlagTimestamp: time.Unix(int64(p.Timestamp), 0).IsZero(),
+	} {
+		if empty {
+			exact.Flags |= p.Flags & flag
+		}
+	}
+	p.Headers = plain
+	m := amqpconv.Publishing(&p, body)
+	exact.Put(&m)
+	return m
+}
+
+// repeatsName reports whether a value has a table with two fields of one name, which a map cannot hold.
+func repeatsName(v any) bool {
+	switch v := v.(type) {
+	case amqp.Array:
+		return slices.ContainsFunc(v, repeatsName)
+	case amqp.Table:
+		seen := make(map[string]bool, len(v))
+		for _, f := range v {
+			if seen[f.Key] || repeatsName(f.Value) {
+				return true
+			}
+			seen[f.Key] = true
+		}
+	}
+	return false
 }

@@ -7,13 +7,15 @@
 //
 // AMQP cannot show a message without taking it. So the proxy holds the messages that
 // somebody looks at: they stay unacknowledged on one of its channels and are returned
-// once nobody has looked at them for a minute. A job publishes a message, waits for the
-// confirm, and only then acknowledges the original. If this program or RabbitMQ is
+// once nobody has looked at them for a minute, or when a job has ended. The proxy refuses
+// queues in which that would drop or delay them. A job publishes copies with package mover,
+// and acknowledges an original only when its copy is stored. If this program or RabbitMQ is
 // killed, RabbitMQ requeues the messages that were held; at most one batch of a job then
 // exists twice.
 //
 //	server.go   requests, logins, forwarding to RabbitMQ
 //	account.go  one user: connections, and the answers for desk.Broker
+//	guard.go    what is refused: dry runs, two brokers, queues that a look would harm
 //	hold.go     the messages that are held of one queue
 //	mover.go    desk.Mover: how jobs take, publish and acknowledge
 //	doctor.go   the findings of warren doctor

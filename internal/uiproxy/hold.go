@@ -55,15 +55,14 @@ type hold struct {
 	bytes    int
 	used     time.Time
 	left     int  // messages in the queue behind the held ones, as of the last request
-	single   bool // consuming returned nothing, so messages are fetched one by one
+	single   bool // messages are fetched one by one, without a consumer
 }
 
 // idOf computes an id from the content of a message, because AMQP gives messages no
 // lasting name. So the message can be found again after it was returned to the queue, and
 // after a restart of this program. Equal messages get consecutive ids.
-func (h *hold) idOf(d *client.Delivery) status.MessageID {
+func (h *hold) idOf(d *client.Delivery, headers amqp.Table) status.MessageID {
 	sum := sha256.New()
-	headers := tableOf(d.Headers).Delete("x-delivery-count").Delete("x-acquired-count") // these change when a message is returned to the queue
 	for _, part := range []string{d.Exchange, d.RoutingKey, d.MessageId, d.Type, d.CorrelationId, fmt.Sprint(headers)} {
 		sum.Write([]byte(part)) // a hash returns no error
 		sum.Write([]byte{0})
@@ -77,7 +76,8 @@ func (h *hold) idOf(d *client.Delivery) status.MessageID {
 }
 
 func (h *hold) add(d *client.Delivery) {
-	m := &held{id: h.idOf(d), tag: d.DeliveryTag, properties: propertiesOf(d), exchange: d.Exchange, key: d.RoutingKey, body: d.Body, returned: d.Redelivered}
+	p := propertiesOf(d)
+	m := &held{id: h.idOf(d, p.Headers), tag: d.DeliveryTag, properties: p, exchange: d.Exchange, key: d.RoutingKey, body: d.Body, returned: d.Redelivered}
 	h.byID[m.id] = len(h.messages)
 	h.messages = append(h.messages, m)
 	h.bytes += len(m.body) + 500
@@ -246,7 +246,8 @@ func (h *hold) settle(messages []*held) error {
 		}
 		m.out, m.gone, m.body = false, true, nil
 	}
-	return nil
+	// An acknowledgement has no answer. That to a later method shows that RabbitMQ has read it.
+	return h.channel.Qos(1, 0, false)
 }
 
 // giveBack undoes take: the messages stay held as before.

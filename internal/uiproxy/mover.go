@@ -3,60 +3,40 @@ package uiproxy
 import (
 	"context"
 	"errors"
+	"time"
 
 	client "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/internal/core/status"
+	"github.com/warrenmq/warren/internal/mover"
 )
 
-// maxReturns is how many messages of a batch can be returned as unroutable. A batch is
-// always smaller.
-const maxReturns = 1024
+// jobMover is a desk.Mover over AMQP. It works for one job, on one goroutine.
+type jobMover struct {
+	account *account
+	vhost   string
+	hold    *hold
+	taken   map[uint64]*held
 
-// publication is a message that was published in the current batch.
-type publication struct {
-	confirm       *client.DeferredConfirmation
-	exchange, key string
-	returned      bool
+	// Copies go over a connection of their own. A broker with an alarm stops reading from a publisher, and
+	// the held messages could then be neither acknowledged nor given back. Both are nil until the first copy.
+	conn     *client.Connection
+	target   *mover.Target
+	copies   []mover.Copy    // of the current batch; Wait publishes them
+	outcomes []mover.Outcome // of the latest Wait
 }
 
-// mover works for one job, on one goroutine.
-type mover struct {
-	account   *account
-	vhost     string
-	channel   *client.Channel // in confirm mode
-	returns   chan client.Return
-	published []publication
-	hold      *hold
-	taken     map[uint64]*held
-}
-
-func (a *account) newMover(vhost string) (*mover, error) {
-	c, err := a.connection(vhost)
-	if err != nil {
-		return nil, err
-	}
-	ch, err := c.Channel()
-	if err != nil {
-		return nil, err
-	}
-	if err := ch.Confirm(false); err != nil {
-		return nil, errors.Join(err, ch.Close())
-	}
-	return &mover{account: a, vhost: vhost, channel: ch, returns: ch.NotifyReturn(make(chan client.Return, maxReturns)), taken: make(map[uint64]*held)}, nil
-}
+var errConnectionLost = errors.New("the connection to RabbitMQ was lost: what is not done is in the queue again")
 
 // Take implements desk.Mover.
-func (m *mover) Take(queue string, id status.MessageID) (msg status.Message, tag uint64, ok bool, err error) {
-	h, err := m.account.hold(m.vhost, queue)
-	if err != nil {
-		return msg, 0, false, err
+func (m *jobMover) Take(queue string, id status.MessageID) (msg status.Message, tag uint64, ok bool, err error) {
+	if m.hold == nil {
+		m.hold = m.account.holdOf(m.vhost, queue) // the job has filled it when it chose its messages
 	}
-	if m.hold != nil && m.hold != h {
-		return msg, 0, false, errors.New("the connection to RabbitMQ was lost: what is not done is in the queue again")
+	if m.hold == nil || m.hold.channel.IsClosed() {
+		return msg, 0, false, errConnectionLost
 	}
-	m.hold = h
-	it, ok := h.take(id)
+	it, ok := m.hold.take(id)
 	if !ok {
 		return msg, 0, false, nil
 	}
@@ -65,55 +45,52 @@ func (m *mover) Take(queue string, id status.MessageID) (msg status.Message, tag
 }
 
 // TakeUnread implements desk.Mover.
-func (m *mover) TakeUnread(queue string, id status.MessageID) (tag uint64, ok bool, err error) {
+func (m *jobMover) TakeUnread(queue string, id status.MessageID) (tag uint64, ok bool, err error) {
 	_, tag, ok, err = m.Take(queue, id)
 	return tag, ok, err
 }
 
 // Publish implements desk.Mover.
-func (m *mover) Publish(p status.Publication) (number uint64, err error) {
-	confirm, err := m.channel.PublishWithDeferredConfirm(p.Exchange, p.Key, true, false, publishing(&p.Properties, p.Body))
-	if err != nil {
-		return 0, err
+func (m *jobMover) Publish(_ context.Context, c status.Move) (number uint64, err error) {
+	if m.target == nil {
+		if m.conn, err = mover.Dial(m.account.login(m.vhost)); err != nil {
+			return 0, err
+		}
+		m.target = mover.NewTarget(m.conn)
 	}
-	m.published = append(m.published, publication{confirm: confirm, exchange: p.Exchange, key: p.Key})
-	return uint64(len(m.published) - 1), nil
+	m.copies = append(m.copies, mover.Copy{To: mover.Route{Exchange: c.Exchange, Key: c.Key}, Seen: (*mover.Route)(c.Shown), Again: c.Again,
+		Message: publishing(c.Properties, c.Body)})
+	return uint64(len(m.copies) - 1), nil
 }
 
-// Wait implements desk.Mover.
-func (m *mover) Wait(ctx context.Context) error {
-	for _, p := range m.published {
-		if _, err := p.confirm.WaitContext(ctx); err != nil {
-			return err
+// Wait implements desk.Mover. It fails if an answer is missing, or if the broker does not allow a publish at all.
+func (m *jobMover) Wait(ctx context.Context) error {
+	if len(m.copies) == 0 {
+		return nil
+	}
+	m.outcomes, m.copies = m.target.Publish(ctx, m.copies), nil
+	for _, o := range m.outcomes {
+		if _, closed := errors.AsType[*client.Error](o.Err); closed || o.Result == mover.Unknown {
+			return o.Err
 		}
 	}
-	if m.channel.IsClosed() {
-		return errors.New("the connection to RabbitMQ was lost: what is not done is in the queue again")
-	}
-	// RabbitMQ returns a message before it confirms it, so all returns have arrived. AMQP
-	// does not say which of several messages with the same exchange and key was returned.
-	// In that case all of them stay in their queue. Some of them may then exist twice,
-	// but none is lost.
-	for {
-		select {
-		case r := <-m.returns:
-			for i := range m.published {
-				p := &m.published[i]
-				p.returned = p.returned || p.exchange == r.Exchange && p.key == r.RoutingKey
-			}
-		default:
-			return nil
-		}
-	}
+	return nil
 }
 
 // Outcome implements desk.Mover.
-func (m *mover) Outcome(number uint64) (arrived, refused bool) {
-	p := m.published[number]
-	return p.confirm.Acked() && !p.returned, !p.confirm.Acked()
+func (m *jobMover) Outcome(number uint64) status.Result {
+	switch m.outcomes[number].Result {
+	case mover.Stored:
+		return status.Accepted
+	case mover.Unroutable:
+		return status.Unroutable
+	case mover.Duplicate:
+		return status.Duplicate
+	}
+	return status.Refused
 }
 
-func (m *mover) chosen(tags []uint64) (list []*held) {
+func (m *jobMover) chosen(tags []uint64) (list []*held) {
 	for _, tag := range tags {
 		if it := m.taken[tag]; it != nil {
 			list = append(list, it)
@@ -123,29 +100,31 @@ func (m *mover) chosen(tags []uint64) (list []*held) {
 	return list
 }
 
-// Settle implements desk.Mover. It ends a batch.
-func (m *mover) Settle(tags ...uint64) error {
-	m.published = m.published[:0]
-	if len(tags) == 0 {
-		return nil
+// Settle implements desk.Mover.
+func (m *jobMover) Settle(tags ...uint64) error {
+	if len(tags) > 0 && m.hold.settle(m.chosen(tags)) != nil {
+		return errConnectionLost
 	}
-	return m.hold.settle(m.chosen(tags))
+	return nil
 }
 
 // GiveBack implements desk.Mover.
-func (m *mover) GiveBack(tags ...uint64) error {
+func (m *jobMover) GiveBack(tags ...uint64) error {
 	if len(tags) > 0 {
 		m.hold.giveBack(m.chosen(tags))
 	}
 	return nil
 }
 
+// closeWithin is how long a connection that only publishes may take to close.
+const closeWithin = time.Second
+
 // Close implements desk.Mover.
-func (m *mover) Close() {
-	if m.hold != nil {
-		for _, it := range m.taken {
-			m.hold.giveBack([]*held{it})
-		}
+func (m *jobMover) Close() {
+	for _, it := range m.taken {
+		m.hold.giveBack([]*held{it})
 	}
-	_ = m.channel.Close() // all that matters has been confirmed
+	if m.conn != nil {
+		_ = m.conn.CloseDeadline(time.Now().Add(closeWithin)) // all that matters has been confirmed
+	}
 }

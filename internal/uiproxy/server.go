@@ -242,7 +242,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		}
 		a.router.ServeHTTP(w, r)
 	default:
-		s.proxy.ServeHTTP(w, r)
+		s.forward(w, r, a)
 	}
 }
 

@@ -42,8 +42,9 @@ RabbitMQ; the page ignores the user and password in the URLs.
 
 AMQP can only show a message by taking it from its queue. While you look at messages,
 consumers do not get them. The messages go back when you say so, or a minute after you
-last looked at them, and are then marked redelivered. RabbitMQ before 4.3 also counts
-each look against the delivery limit of a quorum queue.
+last looked at them, and are then marked redelivered. Ui refuses to look into a queue
+where that would drop or delay messages, such as a quorum queue with a delivery limit
+before RabbitMQ 4.3. It changes nothing unless --url and --api are the same broker.
 
 Only this machine can open the page, unless you set --listen. The page uses plain HTTP, so
 put a proxy with TLS in front of it before you give others access.`,
