@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { link, match, parse } from '../static/lib/address.js';
+import { encode, Verbatim } from '../static/lib/api.js';
 import { bytes, duration, number, rate, short } from '../static/lib/format.js';
 import { bytesOf, hexDump, prettyJSON, textOf, unpack } from '../static/lib/payload.js';
 
@@ -13,6 +14,12 @@ test('an address gives back the names it was made of', () => {
   }
   assert.deepEqual(parse(''), { path: [], query: {} });
   assert.deepEqual(parse('#/queues/%2'), { path: ['queues', '%2'], query: {} });
+});
+
+test('JSON that somebody has written is sent with all its digits', () => {
+  const order = { edit: { properties: new Verbatim('{"n": 9007199254740993, "f": 2.0}') }, ids: ['a'], no: undefined };
+  assert.equal(encode(order), '{"edit":{"properties":{"n": 9007199254740993, "f": 2.0}},"ids":["a"]}');
+  assert.throws(() => new Verbatim('{}, "dry_run": false'));
 });
 
 test('a pattern matches paths of its length', () => {

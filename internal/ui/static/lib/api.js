@@ -23,18 +23,36 @@ export function path(...names) {
   return '/api/' + names.map((x) => (x === '.' || x === '..' ? `${x};` : encodeURIComponent(x))).join('/');
 }
 
+/** JSON that is sent as it is written. To parse it would round large integers. */
+export class Verbatim {
+  /** Throws if the text is not JSON. @param {string} text */
+  constructor(text) {
+    JSON.parse(text);
+    this.text = text;
+  }
+}
+
+/** The JSON of a value, in which a member may be Verbatim. @param {any} value @returns {string} */
+export function encode(value) {
+  if (value instanceof Verbatim) return value.text;
+  if (value?.constructor !== Object) return JSON.stringify(value);
+  const members = Object.entries(value).filter(([, v]) => v !== undefined);
+  return `{${members.map(([name, v]) => `${JSON.stringify(name)}:${encode(v)}`).join(',')}}`;
+}
+
 /**
  * call sends a request and returns the answer's JSON or plain text, or null if there is none.
  * @param {string} method
  * @param {string} url
  * @param {any} [body]
+ * @param {(text: string) => any} [parse] reads the JSON of the answer
  * @returns {Promise<any>}
  */
-export async function call(method, url, body) {
+export async function call(method, url, body, parse = JSON.parse) {
   /** @type {Record<string, string>} */
   const headers = { 'X-Requested-With': 'warren' };
   if (body !== undefined) headers['Content-Type'] = 'application/json';
-  const send = () => fetch(url, { method, headers, body: body === undefined ? null : JSON.stringify(body) });
+  const send = () => fetch(url, { method, headers, body: body === undefined ? null : encode(body) });
   let answer;
   try {
     // A browser breaks off all requests when the network changes. Those that only ask can be sent again.
@@ -44,7 +62,7 @@ export async function call(method, url, body) {
   }
   const text = await answer.text();
   const type = answer.headers.get('Content-Type') ?? '';
-  const json = text && type.startsWith('application/json') ? JSON.parse(text) : null;
+  const json = text && type.startsWith('application/json') ? parse(text) : null;
   if (answer.ok) return type.startsWith('text/plain') ? text : json;
   throw new Failure(
     answer.status,

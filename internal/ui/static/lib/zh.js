@@ -102,6 +102,10 @@ export const chinese = {
   'certificate expired': '证书已过期',
   'certificate valid until {time}': '证书有效期至 {time}',
   Changed: '更改',
+  'RabbitMQ cannot say beforehand what a file would change. Its policies apply at once, and may drop messages.':
+    'RabbitMQ 无法预先说明文件会带来哪些更改。文件中的策略会立即生效，并可能丢弃消息。',
+  'Import …': '导入 …',
+  'in a queue for dead letters': '位于死信队列中',
   'Check …': '检查……',
   '(default exchange)': '（默认交换机）',
   'A consumer has it and has not acknowledged it yet.': '有消费者收到了它，但尚未确认。',

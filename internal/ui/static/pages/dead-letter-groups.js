@@ -104,14 +104,15 @@ function exportLink(c, data, filter, title, size = 'small') {
 /** @param {any} g @param {any} data @param {Context} c */
 function actions(g, data, c) {
   const { vhost = '', name = '' } = c.params;
+  const exactly = { ...filterOf(g), exact: true }; // a group without an error does not stand for those with one
   /** @param {any} action */
   const start = (action) => () =>
-    startJob({ vhost, queue: name, action, filter: { dead: true, ...filterOf(g) } }, () => c.reload());
+    startJob({ vhost, queue: name, action, filter: { dead: true, ...exactly } }, () => c.reload());
   return h(
     'div',
     { class: 'buttons tight' },
     h('button', { type: 'button', class: 'small', onclick: start('redrive') }, t('Redrive …')),
-    exportLink(c, data, filterOf(g), t('Export')),
+    exportLink(c, data, exactly, t('Export')),
     h('button', { type: 'button', class: 'small danger', onclick: start('delete') }, t('Delete …')),
   );
 }

@@ -1,4 +1,4 @@
-import { call, path } from '../lib/api.js';
+import { call, path, Verbatim } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { number } from '../lib/format.js';
 import { t } from '../lib/language.js';
@@ -52,17 +52,27 @@ export const definitions = {
       'section',
       null,
       h('h2', null, t('Upload')),
-      h('p', null, t('What is in the file is added; nothing is deleted. You see what would change before it does.')),
+      h(
+        'p',
+        null,
+        c.user.remote
+          ? noPreview()
+          : t('What is in the file is added; nothing is deleted. You see what would change before it does.'),
+      ),
       h(
         'form',
-        { class: 'fields', onsubmit: (/** @type {SubmitEvent} */ e) => upload(e) },
+        { class: 'fields', onsubmit: (/** @type {SubmitEvent} */ e) => upload(e, Boolean(c.user.remote)) },
         h(
           'label',
           { class: 'field wide' },
           h('span', null, t('File')),
           h('input', { type: 'file', name: 'file', accept: '.json,application/json', required: true }),
         ),
-        h('div', { class: 'buttons wide' }, h('button', { class: 'main' }, t('Check …'))),
+        h(
+          'div',
+          { class: 'buttons wide' },
+          h('button', { class: 'main' }, c.user.remote ? t('Import …') : t('Check …')),
+        ),
       ),
     ),
   ],
@@ -82,10 +92,11 @@ const outcomes = [
 const listed = 200;
 
 /**
- * upload has the broker say first what the file would change.
+ * upload has the broker say first what the file would change. A RabbitMQ is not asked, because it would import the file.
  * @param {SubmitEvent} e
+ * @param {boolean} remote
  */
-async function upload(e) {
+async function upload(e, remote) {
   e.preventDefault();
   const form = /** @type {HTMLFormElement} */ (e.target);
   const file = /** @type {File} */ (new FormData(form).get('file'));
@@ -93,16 +104,16 @@ async function upload(e) {
   let parsed, report;
   const checked = await attempt(async () => {
     try {
-      parsed = JSON.parse(await file.text());
+      parsed = new Verbatim(await file.text());
     } catch {
       throw new Error(t('{file} is not JSON.', { file: file.name }));
     }
-    report = await call('POST', '/api/definitions?dry-run=true&report=true', parsed);
+    if (!remote) report = await call('POST', '/api/definitions?dry-run=true&report=true', parsed);
   });
   if (!checked) return;
   const agreed = await ask({
     title: t('Import {file}?', { file: file.name }),
-    text: effects(report),
+    text: remote ? h('p', null, noPreview()) : effects(report),
     yes: t('Import'),
   });
   if (!agreed) return;
@@ -111,6 +122,12 @@ async function upload(e) {
     t('{file} has been imported.', { file: file.name }),
   );
   if (done) form.reset();
+}
+
+function noPreview() {
+  return t(
+    'RabbitMQ cannot say beforehand what a file would change. Its policies apply at once, and may drop messages.',
+  );
 }
 
 /** What an import would do. @param {any} report */

@@ -1,9 +1,9 @@
 import { link } from '../lib/address.js';
-import { get, optional, path } from '../lib/api.js';
+import { call, get, optional, path, Verbatim } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { moment, number } from '../lib/format.js';
 import { t } from '../lib/language.js';
-import { textOf, bytesOf } from '../lib/payload.js';
+import { bytesOf, prettyJSON, textOf } from '../lib/payload.js';
 import { story } from '../parts/death.js';
 import { startJob } from '../parts/job.js';
 import { stateMark } from '../parts/messages.js';
@@ -12,13 +12,26 @@ import { allowed } from '../parts/page.js';
 import { payload, views } from '../parts/payload.js';
 import { because } from '../parts/waiting.js';
 
+/** Parses a message. Where the browser can, integers in headers that a number would round keep their digits. @param {string} text */
+function withLargeIntegers(text) {
+  const { parse, rawJSON } = /** @type {any} */ (JSON);
+  const it = parse(text);
+  if (rawJSON && it.properties?.headers)
+    it.properties.headers = parse(
+      text,
+      (/** @type {string} */ _, /** @type {any} */ value, /** @type {any} */ { source }) =>
+        Number.isInteger(value) && !Number.isSafeInteger(value) ? rawJSON(source) : value,
+    ).properties.headers;
+  return it;
+}
+
 /** One message where it is, with all that is known of it. @type {import('../parts/page.js').Page} */
 export const message = {
   title: (c) => t('Message {id}', { id: c.params.id ?? '' }),
   still: true,
   load: async ({ params: { vhost = '', name = '', id = '' }, user }) => {
     const [it, delivery] = await Promise.all([
-      get(path('queues', vhost, name, 'messages', id)),
+      call('GET', path('queues', vhost, name, 'messages', id), undefined, withLargeIntegers),
       user.remote ? null : optional(get(path('queues', vhost, name, 'delivery'), { message: id })),
     ]);
     return { it, delivery, forms: it.payload === undefined ? [] : await views(it) };
@@ -104,16 +117,11 @@ function actions(it, c) {
   );
 }
 
-/** Headers that say why a message died, or what a job has done. The broker sets them itself. */
-const ofBroker = /^(x-death|x-(first|last)-death-.*|x-delivery-count|x-acquired-count|CC|BCC|warren-.*|wrn-.*)$/;
-
 /** What can be edited of a message: its payload, unless that is binary, and its properties as JSON. @param {any} it */
 function original(it) {
-  const { headers = {}, ...properties } = it.properties;
-  const own = Object.fromEntries(Object.entries(headers).filter(([name]) => !ofBroker.test(name)));
   return {
     payload: textOf(bytesOf(it.payload, it.payload_encoding)),
-    properties: JSON.stringify({ ...properties, headers: own }, null, 2),
+    properties: prettyJSON(it.editable),
   };
 }
 
@@ -122,7 +130,7 @@ function editOf(it, edited) {
   const was = original(it);
   return {
     ...(edited.payload !== was.payload && { payload: edited.payload }),
-    ...(edited.properties !== was.properties && { properties: JSON.parse(edited.properties) }),
+    ...(edited.properties !== was.properties && { properties: new Verbatim(edited.properties) }),
   };
 }
 

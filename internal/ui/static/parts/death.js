@@ -16,6 +16,7 @@ export function reasonText(reason) {
       permanent: t('failed for good'),
       attempts: t('failed in all attempts'),
       unreadable: t('cannot be read by its consumer'),
+      '': t('in a queue for dead letters'),
       'no-queue': t('its queue was missing'),
     }[reason] ?? reason
   );

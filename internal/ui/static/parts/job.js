@@ -213,14 +213,15 @@ function watched(job) {
   ];
 }
 
-/** @param {any} job */
+/** What went wrong, and how copies differ from their originals. @param {any} job */
 function problems(job) {
+  const all = [...job.problems, ...(job.notes ?? [])];
   return (
-    job.problems.length > 0 &&
+    all.length > 0 &&
     h(
       'ul',
       { class: 'banner warn problems' },
-      job.problems.map((/** @type {string} */ p) => h('li', null, p)),
+      all.map((/** @type {string} */ p) => h('li', null, p)),
     )
   );
 }
