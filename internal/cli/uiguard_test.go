@@ -23,6 +23,20 @@ func logInToUI(t *testing.T, m *clitest.Managed) *browser {
 	return b
 }
 
+// givesBackFreely reports whether the broker takes a message back without counting a delivery, as RabbitMQ does from 4.3 on.
+func (b *browser) givesBackFreely() bool {
+	b.t.Helper()
+	var overview struct {
+		Version string `json:"rabbitmq_version"`
+	}
+	b.ask("GET", "/api/overview", "", &overview)
+	var major, minor int
+	if _, err := fmt.Sscanf(overview.Version, "%d.%d", &major, &minor); err != nil {
+		b.t.Fatal(err)
+	}
+	return major*100+minor >= 403
+}
+
 func uiQueue(m *clitest.Managed, name string) string {
 	return "/api/queues/" + url.PathEscape(m.VHost) + "/" + name
 }
@@ -56,18 +70,10 @@ func wantNumbers(t *testing.T, m *clitest.Managed, queue string, count int) (red
 func TestLookingAtDeadLetters(t *testing.T) {
 	m := clitest.NewManaged(t)
 	b := logInToUI(t, m)
-	var overview struct {
-		Version string `json:"rabbitmq_version"`
-	}
-	b.ask("GET", "/api/overview", "", &overview)
-	var major, minor int
-	if _, err := fmt.Sscanf(overview.Version, "%d.%d", &major, &minor); err != nil {
-		t.Fatal(err)
-	}
 	const count = 150 // more than are fetched one by one
 	shown := map[string]bool{
 		m.Queue("classic", nil): true, m.Own("auto-delete"): true, m.Queue("stream", amqp.Table{"x-queue-type": "stream"}): false,
-		m.Queue("limit", amqp.Table{"x-queue-type": "quorum", "x-delivery-limit": 0}):                                         major*100+minor >= 403,
+		m.Queue("limit", amqp.Table{"x-queue-type": "quorum", "x-delivery-limit": 0}):                                         b.givesBackFreely(),
 		m.Queue("delays", amqp.Table{"x-queue-type": "quorum", "x-delayed-retry-type": "all", "x-delayed-retry-min": 60_000}): false,
 	}
 	if _, err := m.Channel.QueueDeclare(m.Own("auto-delete"), true, true, false, false, nil); err != nil {
@@ -80,7 +86,7 @@ func TestLookingAtDeadLetters(t *testing.T) {
 		if !isStream {
 			fillWithNumbers(t, m, name, count)
 		}
-		for _, path := range []string{"/messages?count=3", "/dead-letters"} {
+		for _, path := range []string{"/messages?count=3", "/dead-letters", "/messages?count=3"} {
 			if code, text := b.send("GET", queue+path, ""); (code == http.StatusOK) != isShown || !isShown && !strings.Contains(string(text), "does not take") {
 				t.Errorf("%s%s: %d %.200s", name, path, code, text)
 			}
@@ -99,6 +105,33 @@ func TestLookingAtDeadLetters(t *testing.T) {
 	fillWithNumbers(t, m, m.Own("classic"), 3)
 	if b.job(uiQueue(m, m.Own("classic")), `{"action":"delete","dry_run":true}`); wantNumbers(t, m, m.Own("classic"), 3) {
 		t.Error("messages were taken only to count them all")
+	}
+}
+
+// TestDeadLettersBesideAConsumer: a quorum queue gets all that a job settles, and all that returns to its consumer.
+func TestDeadLettersBesideAConsumer(t *testing.T) {
+	m := clitest.NewManaged(t)
+	b := logInToUI(t, m)
+	const count = 150
+	from, to := m.Queue("from", amqp.Table{"x-queue-type": "quorum"}), m.Queue("to", amqp.Table{"x-queue-type": "quorum"})
+	fillWithNumbers(t, m, from, count)
+	if j := b.job(uiQueue(m, from), `{"action":"move","target":{"queue":"`+to+`"}}`); j.Done != count {
+		t.Fatalf("%+v", j)
+	}
+	b.ask("GET", uiQueue(m, to)+"/dead-letters", "", nil)
+	deliveries, err := m.NewChannel().Consume(to, "", false, false, false, false, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.ask("DELETE", "/api/held", "", nil)
+	for range count {
+		d := <-deliveries
+		if failures, _ := d.Headers["x-delivery-count"].(int64); failures != 0 && b.givesBackFreely() {
+			t.Fatalf("message %s has used up %d deliveries", d.Body, failures)
+		}
+	}
+	if d, ok, err := m.Channel.Get(from, true); ok || err != nil {
+		t.Errorf("message %s is still there: %v", d.Body, err)
 	}
 }
 

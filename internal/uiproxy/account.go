@@ -274,7 +274,7 @@ func (a *account) hold(vhost, queue string) (*hold, error) {
 	if err != nil {
 		return nil, err
 	}
-	single, err := a.mayHold(c, vhost, queue)
+	h, err := a.newHold(c, vhost, queue)
 	if err != nil {
 		return nil, err
 	}
@@ -284,11 +284,9 @@ func (a *account) hold(vhost, queue string) (*hold, error) {
 	if h := a.holds[key]; h != nil && !h.channel.IsClosed() { // another request was quicker
 		return h, nil
 	}
-	ch, err := c.Channel()
-	if err != nil {
+	if h.channel, err = c.Channel(); err != nil {
 		return nil, err
 	}
-	h := &hold{queue: queue, channel: ch, byID: make(map[status.MessageID]int), used: time.Now(), single: single}
 	a.holds[key] = h
 	return h, nil
 }

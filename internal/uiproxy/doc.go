@@ -17,6 +17,7 @@
 //	account.go  one user: connections, and the answers for desk.Broker
 //	guard.go    what is refused: dry runs, two brokers, queues that a look would harm
 //	hold.go     the messages that are held of one queue
+//	release.go  how they return to the queue
 //	mover.go    desk.Mover: how jobs take, publish and acknowledge
 //	doctor.go   the findings of warren doctor
 //	convert.go  conversion between the types of the AMQP client and ours

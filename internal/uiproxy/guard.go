@@ -13,6 +13,7 @@ import (
 	client "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/mgmtclient"
 	"github.com/warrenmq/warren/internal/mgmtclient/rows"
 	"github.com/warrenmq/warren/internal/mover"
@@ -120,10 +121,8 @@ func whyNotHeld(q *rows.Queue, version string) string {
 	return ""
 }
 
-// mayHold refuses a queue whose messages a look would harm. single says that they have to be fetched
-// without a consumer: when the last one leaves, an auto-delete queue is deleted, and a single active consumer
-// would keep the application's from becoming active.
-func (a *account) mayHold(c *client.Connection, vhost, queue string) (single bool, err error) {
+// newHold returns an empty hold without a channel. It refuses a queue whose messages a look would harm.
+func (a *account) newHold(c *client.Connection, vhost, queue string) (*hold, error) {
 	q, err := a.describe(vhost, queue)
 	why := ""
 	if err != nil {
@@ -134,7 +133,10 @@ func (a *account) mayHold(c *client.Connection, vhost, queue string) (single boo
 		why = whyNotHeld(q, version)
 	}
 	if why != "" {
-		return false, amqp.ChannelError(amqp.PreconditionFailed, "warren ui does not take the messages of this queue, because %s", why)
+		return nil, amqp.ChannelError(amqp.PreconditionFailed, "warren ui does not take the messages of this queue, because %s", why)
 	}
-	return q.AutoDelete || q.Arguments["x-single-active-consumer"] == true, nil
+	// When its last consumer leaves, an auto-delete queue is deleted. And a single active consumer would keep the
+	// application's from becoming active.
+	single := q.AutoDelete || q.Arguments["x-single-active-consumer"] == true
+	return &hold{queue: queue, quorum: q.Type == "quorum", single: single, byID: make(map[status.MessageID]int), used: time.Now()}, nil
 }

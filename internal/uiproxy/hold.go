@@ -35,6 +35,7 @@ var errFullHold = amqp.ChannelError(amqp.ResourceError, "no more than the first 
 type held struct {
 	id         status.MessageID
 	tag        uint64
+	consumer   string // "" after basic.get
 	properties amqp.Properties
 	exchange   string
 	key        string
@@ -46,7 +47,8 @@ type held struct {
 
 // hold has the messages that are held of one queue, in the queue's order.
 type hold struct {
-	queue string
+	queue  string
+	quorum bool
 
 	mu       sync.Mutex
 	channel  *client.Channel
@@ -77,10 +79,19 @@ func (h *hold) idOf(d *client.Delivery, headers amqp.Table) status.MessageID {
 
 func (h *hold) add(d *client.Delivery) {
 	p := propertiesOf(d)
-	m := &held{id: h.idOf(d, p.Headers), tag: d.DeliveryTag, properties: p, exchange: d.Exchange, key: d.RoutingKey, body: d.Body, returned: d.Redelivered}
+	m := &held{id: h.idOf(d, p.Headers), tag: d.DeliveryTag, consumer: d.ConsumerTag, properties: p, exchange: d.Exchange, key: d.RoutingKey, body: d.Body, returned: d.Redelivered}
 	h.byID[m.id] = len(h.messages)
 	h.messages = append(h.messages, m)
 	h.bytes += len(m.body) + 500
+}
+
+// get takes one message. It reports false at the end of the queue.
+func (h *hold) get() (bool, error) {
+	d, ok, err := h.channel.Get(h.queue, false)
+	if h.left = int(d.MessageCount); ok {
+		h.add(&d)
+	}
+	return ok, err
 }
 
 // more takes further messages from the queue: one at a time at first, and many at once if
@@ -88,20 +99,13 @@ func (h *hold) add(d *client.Delivery) {
 func (h *hold) more() (bool, error) {
 	before := len(h.messages)
 	if before < 100 || h.left < 2 || h.single {
-		d, ok, err := h.channel.Get(h.queue, false)
-		if err != nil || !ok {
-			h.left = 0
-			return false, err
-		}
-		h.left = int(d.MessageCount)
-		h.add(&d)
-		return true, nil
+		return h.get()
 	}
 	want := min(h.left, fetchAtOnce, h.room())
 	if err := h.channel.Qos(want, 0, false); err != nil {
 		return false, err
 	}
-	tag := fmt.Sprint("warren-ui-", before) // a new tag each time: a quorum queue counts a tag's unacked messages against its prefetch
+	tag := fmt.Sprint("warren-ui-", h.messages[before-1].tag) // a new tag each time: a quorum queue counts a tag's unacked messages against its prefetch
 	deliveries, err := h.channel.Consume(h.queue, tag, false, false, false, false, nil)
 	if err != nil {
 		return false, err
@@ -246,8 +250,7 @@ func (h *hold) settle(messages []*held) error {
 		}
 		m.out, m.gone, m.body = false, true, nil
 	}
-	// An acknowledgement has no answer. That to a later method shows that RabbitMQ has read it.
-	return h.channel.Qos(1, 0, false)
+	return h.awaitAcks()
 }
 
 // giveBack undoes take: the messages stay held as before.
@@ -269,20 +272,4 @@ func (h *hold) count() (n int) {
 		}
 	}
 	return n
-}
-
-// release returns all messages to their places in the queue.
-func (h *hold) release() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	// RabbitMQ 4.3 does not count an explicit nack as a failed delivery. If the nack
-	// fails, the connection is gone, and RabbitMQ requeues the messages itself.
-	for _, m := range slices.Backward(h.messages) {
-		if !m.gone {
-			_ = h.channel.Nack(m.tag, true, true)
-			break
-		}
-	}
-	_ = h.channel.Close()
-	h.messages, h.byID = nil, map[status.MessageID]int{}
 }
