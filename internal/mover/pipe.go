@@ -87,9 +87,11 @@ type Progress struct {
 	// Pending is how many messages are on their way.
 	Pending atomic.Int64
 
-	resumes bool  // the source seems to be a stream
-	offset  int64 // of its first message that is not moved
-	overdue bool  // the source has taken messages back while the target was stalled
+	begun bool // there has been a consumer
+	// resume is where to go on if the source is a stream: the offset of its first message that is not moved, or a
+	// time before any has come. It is nil if the source is known to be none.
+	resume  any
+	overdue bool // the source has taken messages back while the target was stalled
 }
 
 // Taken returns how many originals have gone, for whatever reason.
@@ -175,7 +177,6 @@ func (r *run) end() {
 			r.Progress.Unconfirmed.Add(1)
 		}
 	}
-	r.Progress.Pending.Store(0)
 }
 
 func (r *run) sourceEnded() bool {
@@ -319,15 +320,15 @@ func (r *run) keep(taken []*amqp.Delivery) {
 	r.note(-1)
 }
 
-// note brings Progress up to date. lastOffset is that of the last message that was held, or -1.
+// note remembers the place in a stream. lastOffset is that of the last message that was held, or -1.
 func (r *run) note(lastOffset int64) {
-	p := r.Progress
-	p.Pending.Store(int64(len(r.held)))
-	switch {
+	switch p := r.Progress; {
 	case len(r.held) > 0 && r.held[0].offset >= 0:
-		p.resumes, p.offset = true, r.held[0].offset
+		p.resume = r.held[0].offset
 	case lastOffset >= 0:
-		p.resumes, p.offset = true, lastOffset+1
+		p.resume = lastOffset + 1
+	case len(r.held) > 0:
+		p.resume = nil
 	}
 }
 

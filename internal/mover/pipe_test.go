@@ -192,3 +192,18 @@ func TestPollingLeavesAnAutoDeleteQueue(t *testing.T) {
 	wantNumbers(t, n.drain("to"), 0, 4)
 	wantNumbers(t, n.drain("from"), 4, 10)
 }
+
+func TestEndOfAStreamHasNoGap(t *testing.T) {
+	for _, kind := range []string{"stream", "classic"} {
+		n := open(t)
+		n.declare("from", amqp.Table{"x-queue-type": kind})
+		n.declare("to", nil)
+		p := n.pipe("from", "to", 3)
+		p.IdleEvery, p.Idle = time.Millisecond, func(time.Duration) (bool, error) { return true, nil }
+		must(t, p.Run(t.Context()))
+		n.fill("from", 0, 3, 1)
+		p.Idle = func(since time.Duration) (bool, error) { return since > time.Minute, nil }
+		must(t, p.Run(t.Context()))
+		wantNumbers(t, n.drain("to"), 0, 3)
+	}
+}

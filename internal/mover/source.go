@@ -62,9 +62,10 @@ func (s *source) open() error {
 		t[name] = value
 		tries = append(tries, t)
 	}
-	if s.Progress.resumes {
-		with(offsetHeader, s.Progress.offset)
+	if s.Progress.resume != nil {
+		with(offsetHeader, s.Progress.resume)
 	}
+	begun := time.Now()
 	switch { // waiting for the target is no reason to take messages away
 	case s.Arguments[timeoutArgument] != nil || s.Arguments[offsetHeader] != nil:
 	case Extended(s.Source):
@@ -86,6 +87,13 @@ func (s *source) open() error {
 	if err != nil {
 		return fmt.Errorf("at the source: %w", err)
 	}
+	// A stream that is read from its end must not skip what comes between this consumer and the next one.
+	if at := s.Arguments[offsetHeader]; !s.Progress.begun && (at == nil || at == "next") {
+		s.Progress.resume = begun
+	} else if s.arguments[offsetHeader] == nil {
+		s.Progress.resume = nil // it is no stream
+	}
+	s.Progress.begun = true
 	return nil
 }
 
@@ -130,8 +138,9 @@ func (s *source) add(d *amqp.Delivery) {
 	}
 }
 
-// hold counts memory. The caller has the lock.
+// hold counts memory, after count has changed. The caller has the lock.
 func (s *source) hold(bytes int64) {
+	s.Progress.Pending.Store(int64(s.count))
 	if s.bytes += bytes; s.Hold != nil {
 		s.Hold(bytes)
 	}
