@@ -23,6 +23,8 @@ const (
 	longTimeoutMs = int64(1<<31 - 1)
 	// quiet is how long a new consumer gets nothing before its queue is taken to be empty.
 	quiet = 100 * time.Millisecond
+	// backWithin is how long a source may take to put back the messages that a Pipe has not moved.
+	backWithin = 3 * time.Second
 )
 
 // ErrSourceEnded is returned by a Pipe whose source delivers no more.
@@ -265,6 +267,39 @@ func (s *source) giveBack(last uint64) error {
 	return s.channel.Nack(open, true, true)
 }
 
+// giveBackForGood is giveBack for a channel that is about to close. RabbitMQ passes only some thirty messages at a
+// time on to a quorum queue, and takes those that are left when the channel closes for failed deliveries. So this
+// waits until the queue has them, or its length says nothing because others consume.
+func (s *source) giveBackForGood(last uint64) {
+	count := int(last-s.settled) - len(s.early)
+	if count == 0 || Extended(s.Source) {
+		_ = s.giveBack(last) // if the channel is lost, they are back already
+		return
+	}
+	before, known := s.ready()
+	if s.giveBack(last) != nil {
+		return
+	}
+	for end := time.Now().Add(backWithin); ; {
+		now, ok := s.ready()
+		<-time.After(quiet) // also after the last look, since new messages may have made up the number
+		if !known || !ok || now >= before+count || time.Now().After(end) {
+			return
+		}
+	}
+}
+
+// ready asks how many messages the queue has, on a channel that a refusal may close.
+func (s *source) ready() (messages int, ok bool) {
+	ch, err := s.Source.Channel()
+	if err != nil {
+		return 0, false
+	}
+	defer ch.Close()
+	q, err := ch.QueueDeclarePassive(s.Queue, true, false, false, false, nil)
+	return q.Messages, err == nil
+}
+
 // stop ends the consumer, and waits for what was on its way.
 func (s *source) stop() {
 	if s.consumer == "" {
@@ -284,7 +319,7 @@ func (s *source) close() {
 	}
 	s.stop()
 	if last, stream := s.seen(); !stream { // a stream keeps its messages anyway
-		_ = s.giveBack(last) // if the channel is lost, they are back already
+		s.giveBackForGood(last)
 	}
 	s.channel.Close()
 	clear(s.early)

@@ -1,12 +1,21 @@
 package mover
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net"
+	"net/url"
 	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/internal/certificate/certtest"
 )
 
 // The library cannot move its read deadline while a write is blocked. Heartbeats have to keep the connection
@@ -27,4 +36,31 @@ func TestReadDeadlineMovesOn(t *testing.T) {
 			t.Errorf("after the last heartbeat: %v", err)
 		}
 	})
+}
+
+func TestDialWithTLS(t *testing.T) {
+	dir := t.TempDir()
+	ours, other := certtest.NewAuthority(t, "ours"), certtest.NewAuthority(t, "other")
+	var c broker.Config
+	c.TLS.CertificateFile, c.TLS.KeyFile = ours.Server(t).Write(t, dir, "server")
+	b, err := broker.Open(c)
+	must(t, err)
+	defer b.Shutdown(t.Context())
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	go b.ServeTLS(l) // ends with the broker
+	address := "amqps://guest:guest@" + l.Addr().String() + "/"
+	certtest.WriteFile(t, filepath.Join(dir, "ca.pem"), ours.PEM)
+	for uri, secure := range map[string]*tls.Config{address: ours.Trusting(), address + "?cacertfile=" + url.QueryEscape(filepath.Join(dir, "ca.pem")): nil} {
+		conn, err := Dial(uri, amqp.Config{TLSClientConfig: secure})
+		must(t, err)
+		if !tapped(conn) || !conn.ConnectionState().HandshakeComplete {
+			t.Errorf("%s: no tap, or no TLS", uri)
+		}
+		must(t, conn.Close())
+	}
+	var unknown x509.UnknownAuthorityError
+	if _, err := Dial(address, amqp.Config{TLSClientConfig: other.Trusting()}); !errors.As(err, &unknown) {
+		t.Errorf("with another authority: %v", err)
+	}
 }
