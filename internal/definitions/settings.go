@@ -263,7 +263,7 @@ func (im *importer) parameter(vhost, name string, o *object) (Outcome, string) {
 	outcome, why := im.put(entry)
 	if component == shovel.Component {
 		fields, _ := value.(amqp.Table)
-		if _, err := shovel.Parse(name, fields); err != nil && outcome != Refused {
+		if _, err := shovel.ParseStored(name, fields); err != nil && outcome != Refused {
 			return Kept, "the shovel cannot work here: " + strings.ReplaceAll(err.Error(), "\n", "; ")
 		}
 		im.report.Shovels = append(im.report.Shovels, Shovel{vhost, name})

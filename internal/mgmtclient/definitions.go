@@ -19,7 +19,7 @@ func definitionsPath(vhost string) string {
 // Definitions exports the definitions of a broker, or of one virtual host.
 func (c *Client) Definitions(ctx context.Context, vhost string, query url.Values) (file json.RawMessage, err error) {
 	err = c.Send(ctx, Request{Method: http.MethodGet, Path: definitionsPath(vhost), Query: query}, &file)
-	return file, err
+	return withoutExclusiveBindings(file), err
 }
 
 // ImportDefinitions imports a file, or only tries to if the query contains dry-run=true.
