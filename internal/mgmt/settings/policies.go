@@ -11,6 +11,7 @@ import (
 	"github.com/warrenmq/warren/internal/definitions"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
 	"github.com/warrenmq/warren/internal/policy"
+	"github.com/warrenmq/warren/internal/rights"
 	"github.com/warrenmq/warren/internal/shovel"
 )
 
@@ -119,6 +120,9 @@ func (s *settings) storePolicy(q *httpapi.Request, kind catalog.Kind, vhost, nam
 	if err != nil {
 		return invalid(err.Error())
 	}
+	if err := s.checkParking(q, vhost, policy.ParkingOf(p.Definition)); err != nil {
+		return err
+	}
 	e := p.Entry(kind, vhost, name)
 	if q.DryRun() {
 		return s.previewPolicies(q, vhost, catalog.Change{Entry: e})
@@ -128,6 +132,22 @@ func (s *settings) storePolicy(q *httpapi.Request, kind catalog.Kind, vhost, nam
 		return err
 	}
 	return q.Done(!there)
+}
+
+// checkParking refuses a parking queue that the caller may not use, or that the broker could not create.
+func (s *settings) checkParking(q *httpapi.Request, vhost, name string) error {
+	if name == "" {
+		return nil
+	}
+	if _, exists := s.Policies.QueueType(vhost, name); !q.Caller.Administers() {
+		if err := rights.NewBook(s.Store.Catalog()).OfUser(vhost, q.Caller.User).ParkIn(name, exists); err != nil {
+			return httpapi.NotAuthorised(err.Text)
+		}
+	}
+	if err := s.Policies.CheckParkingRoom(vhost, name); err != nil {
+		return invalid(err.Error())
+	}
+	return nil
 }
 
 // invalid is RabbitMQ's answer to invalid parameters and policies.

@@ -18,6 +18,8 @@ type Policies interface {
 	ExplainPolicies(vhost string, t policy.Type, name string) []policy.Verdict
 	// QueueType returns the type of a queue. ok is false if the queue does not exist.
 	QueueType(vhost, name string) (t policy.Type, ok bool)
+	// CheckParkingRoom returns an error if the limit on queues leaves no room for a parking queue.
+	CheckParkingRoom(vhost, name string) error
 }
 
 func (s *settings) addPolicyEffects(r *httpapi.Router) {
