@@ -41,6 +41,9 @@ type Config struct {
 	// Ignored are the settings of a rabbitmq.conf that have no effect.
 	Ignored []Ignored
 
+	refused    []Ignored // settings of RabbitMQ that stop the start
+	ignoreKeys []string  // those of them that do not
+
 	verifyAudience bool // of OAuth 2 tokens
 
 	rabbitUser rabbitUser // from a rabbitmq.conf
@@ -169,6 +172,9 @@ func (c *Config) complete() {
 
 // check checks what depends on several settings.
 func (c *Config) check() error {
+	if err := c.checkRefused(); err != nil {
+		return err
+	}
 	for _, u := range c.Users {
 		for _, v := range u.Vhosts {
 			if !slices.Contains(c.Vhosts, v) {

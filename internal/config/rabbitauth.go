@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // rabbitBackend is one of auth_backends.N, or the backend behind RabbitMQ's cache.
@@ -66,7 +67,7 @@ func rabbitAuth() []rabbitSetting {
 // milliseconds.
 func milliseconds(key string) func(*rabbitConf, string, string) error {
 	return func(r *rabbitConf, _, value string) error {
-		if _, err := parseInt(value, 0, math.MaxInt32); err != nil {
+		if _, err := parseInt(value, 0, math.MaxInt64/int64(time.Millisecond)); err != nil {
 			return err
 		}
 		return r.put(key, value+"ms")

@@ -14,7 +14,8 @@ type rabbitConf struct {
 	c          *Config
 	ours       map[string]Setting // by key
 	file       string
-	place, key string // of the setting that is currently applied
+	place, key string            // of the setting that is currently applied
+	places     map[string]string // of all keys so far
 
 	tcp, tls     []string
 	noTCP, noTLS bool
@@ -31,7 +32,7 @@ type rabbitConf struct {
 }
 
 func newRabbitConf(c *Config, file string) *rabbitConf {
-	r := &rabbitConf{c: c, file: file, ours: map[string]Setting{}, backends: map[int]rabbitBackend{}, lists: map[string][]string{}, aliases: map[string]rabbitAlias{}}
+	r := &rabbitConf{c: c, file: file, places: map[string]string{}, ours: map[string]Setting{}, backends: map[int]rabbitBackend{}, lists: map[string][]string{}, aliases: map[string]rabbitAlias{}}
 	for _, s := range Settings() {
 		r.ours[s.Key] = s
 	}

@@ -10,17 +10,6 @@ import (
 	"strings"
 )
 
-// rabbitSetting is a setting of rabbitmq.conf. A key that ends with a star stands for all
-// keys with that prefix.
-type rabbitSetting struct {
-	key string
-	set func(r *rabbitConf, rest, value string) error // rest is the part that the star stands for; nil: the setting is ignored
-	why string                                        // why it is ignored
-	// ours: the key could also be a mistake in a TOML file of ours, so it does not prove
-	// that a file is RabbitMQ's.
-	ours bool
-}
-
 // to passes the value unchanged to one of our settings.
 func to(key string) func(*rabbitConf, string, string) error {
 	return func(r *rabbitConf, _, value string) error { return r.put(key, value) }
@@ -38,7 +27,7 @@ const (
 	inManagement = "metrics are at /metrics of the management API, and at prometheus.tcp.port if that is set, without TLS"
 )
 
-// rabbitSettings returns the settings in the order in which they are tried.
+// rabbitSettings returns the classes of all keys.
 func rabbitSettings() []rabbitSetting {
 	return slices.Concat(rabbitListeners(), rabbitUsers(), rabbitAuth(), rabbitOAuth2(), rabbitLimits(), rabbitLogs(), rabbitIgnored())
 }
@@ -236,18 +225,8 @@ func rabbitIgnored() (all []rabbitSetting) {
 	return all
 }
 
-// findRabbit finds a setting by its key, or returns nil if it is unknown.
-func findRabbit(known []rabbitSetting, key string) *rabbitSetting {
-	for i, s := range known {
-		if begin, open := strings.CutSuffix(s.key, "*"); key == s.key || open && len(key) > len(begin) && strings.HasPrefix(key, begin) {
-			return &known[i]
-		}
-	}
-	return nil
-}
-
 func setTruth(field *bool, value string) error {
-	if value != "true" && value != "false" {
+	if value = strings.ToLower(value); value != "true" && value != "false" {
 		return fmt.Errorf("%q is neither true nor false", value)
 	}
 	*field = value == "true"

@@ -136,7 +136,7 @@ func whereSettings() []Setting {
 
 	proxy := boolSetting("proxy_protocol", "AMQP clients connect through a load balancer that sends their addresses (PROXY protocol, version 1 or 2)",
 		func(c *Config) *bool { return &c.ProxyProtocol })
-	return []Setting{listen, proxy, management, metrics, hosts, vhosts, kind}
+	return []Setting{listen, proxy, management, metrics, hosts, vhosts, kind, ignoreKeysSetting()}
 }
 
 // off is the value of an address that switches a listener off.
