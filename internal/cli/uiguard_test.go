@@ -118,16 +118,23 @@ func TestDeadLettersBesideAConsumer(t *testing.T) {
 	if j := b.job(uiQueue(m, from), `{"action":"move","target":{"queue":"`+to+`"}}`); j.Done != count {
 		t.Fatalf("%+v", j)
 	}
-	b.ask("GET", uiQueue(m, to)+"/dead-letters", "", nil)
-	deliveries, err := m.NewChannel().Consume(to, "", false, false, false, false, nil)
+	consumer := m.NewChannel()
+	if err := consumer.Qos(1, 0, false); err != nil {
+		t.Fatal(err)
+	}
+	deliveries, err := consumer.Consume(to, "", false, false, false, false, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+	b.ask("GET", uiQueue(m, to)+"/dead-letters", "", nil)
 	b.ask("DELETE", "/api/held", "", nil)
 	for range count {
 		d := <-deliveries
 		if failures, _ := d.Headers["x-delivery-count"].(int64); failures != 0 && b.givesBackFreely() {
 			t.Fatalf("message %s has used up %d deliveries", d.Body, failures)
+		}
+		if err := d.Ack(false); err != nil {
+			t.Fatal(err)
 		}
 	}
 	if d, ok, err := m.Channel.Get(from, true); ok || err != nil {

@@ -135,8 +135,13 @@ func (a *account) newHold(c *client.Connection, vhost, queue string) (*hold, err
 	if why != "" {
 		return nil, amqp.ChannelError(amqp.PreconditionFailed, "warren ui does not take the messages of this queue, because %s", why)
 	}
+	now, err := a.inspect(vhost, queue)
+	if err != nil {
+		return nil, err
+	}
 	// When its last consumer leaves, an auto-delete queue is deleted. And a single active consumer would keep the
 	// application's from becoming active.
 	single := q.AutoDelete || q.Arguments["x-single-active-consumer"] == true
-	return &hold{queue: queue, quorum: q.Type == "quorum", single: single, byID: make(map[status.MessageID]int), used: time.Now()}, nil
+	return &hold{queue: queue, quorum: q.Type == "quorum", consumed: now.Consumers > 0, single: single,
+		byID: make(map[status.MessageID]int), used: time.Now()}, nil
 }

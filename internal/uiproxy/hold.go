@@ -49,6 +49,9 @@ type held struct {
 type hold struct {
 	queue  string
 	quorum bool
+	// consumed says that the queue had consumers at first. Later it cannot be asked: a quorum queue counts
+	// each basic.get as one while its message is held.
+	consumed bool
 
 	mu       sync.Mutex
 	channel  *client.Channel
@@ -250,7 +253,7 @@ func (h *hold) settle(messages []*held) error {
 		}
 		m.out, m.gone, m.body = false, true, nil
 	}
-	return h.awaitAcks()
+	return h.awaitAcks(len(messages))
 }
 
 // giveBack undoes take: the messages stay held as before.

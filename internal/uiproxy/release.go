@@ -13,7 +13,7 @@ import (
 const (
 	// commandsAtOnce is how many commands are sent before their effect is awaited.
 	commandsAtOnce = 16
-	// returnWithin is how long messages may take to be ready again. They never are if they have expired meanwhile.
+	// returnWithin is how long messages may take to be ready again. They never are if they have expired, or a consumer has come.
 	returnWithin = 5 * time.Second
 	countEvery   = 2 * time.Millisecond
 	// roundTrips is how many answers of a quorum queue show that nothing is kept back any more: after one it has
@@ -21,9 +21,9 @@ const (
 	roundTrips = 2
 )
 
-// awaitAcks returns when RabbitMQ has the acknowledgements so far, which have no answer of their own.
-func (h *hold) awaitAcks() error {
-	if !h.quorum {
+// awaitAcks returns when the last n acknowledgements, which have no answer of their own, are safe.
+func (h *hold) awaitAcks(n int) error {
+	if !h.quorum || n <= commandsAtOnce {
 		return h.channel.Qos(1, 0, false)
 	}
 	for range roundTrips {
@@ -39,11 +39,12 @@ func (h *hold) awaitAcks() error {
 func (h *hold) release() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.quorum {
+	inOrder := h.quorum && !h.consumed
+	if inOrder {
 		h.takeReturned()
 	}
 	open := slices.DeleteFunc(h.messages, func(m *held) bool { return m.gone })
-	if h.quorum {
+	if inOrder {
 		open = h.returnInOrder(open)
 	}
 	if len(open) > 0 {
@@ -73,7 +74,7 @@ func (h *hold) takeReturned() {
 func (h *hold) returnInOrder(open []*held) (rest []*held) {
 	for len(open) > 0 {
 		q, err := h.channel.QueueDeclarePassive(h.queue, false, false, false, false, nil)
-		if err != nil || q.Consumers > 0 {
+		if err != nil {
 			break
 		}
 		n := 0
@@ -83,9 +84,10 @@ func (h *hold) returnInOrder(open []*held) (rest []*held) {
 				commands++
 			}
 		}
-		if open = open[n:]; !h.awaitReady(q.Messages + n) {
-			break
+		if !h.awaitReady(q.Messages + n) {
+			return open[n:]
 		}
+		open = open[n:]
 	}
 	return open
 }
@@ -94,8 +96,8 @@ func (h *hold) returnInOrder(open []*held) (rest []*held) {
 func (h *hold) awaitReady(messages int) bool {
 	for end := time.Now().Add(returnWithin); time.Now().Before(end); time.Sleep(countEvery) {
 		q, err := h.channel.QueueDeclarePassive(h.queue, false, false, false, false, nil)
-		if err != nil || q.Messages >= messages || q.Consumers > 0 {
-			return err == nil && q.Messages >= messages
+		if err != nil || q.Messages >= messages {
+			return err == nil
 		}
 	}
 	return false
