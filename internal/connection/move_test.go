@@ -74,6 +74,7 @@ func TestMoverHearsWhetherItsCopyIsStored(t *testing.T) {
 		{name: "full", args: []any{"x-max-length", 1, "x-overflow", "reject-publish"}, holds: true, mover: "nack", ordinary: "nack", stored: 1},
 		{name: "full, and would dead-letter it", args: []any{"x-max-length", 1, "x-overflow", "reject-publish-dlx", "x-dead-letter-exchange", "amq.fanout"},
 			holds: true, mover: "nack", ordinary: "nack", stored: 1},
+		{name: "would drop its oldest", args: []any{"x-max-length", 1}, holds: true, mover: "nack", ordinary: "ack", stored: 1},
 		{name: "keeps nothing", args: []any{"x-max-length", 0}, mover: "nack", ordinary: "ack"},
 		{name: "expires at once", args: []any{"x-message-ttl", 0}, mover: "nack", ordinary: "ack"},
 		{name: "too large for the queue", args: []any{"x-max-length-bytes", 10}, holds: true, mover: "nack", ordinary: "ack", stored: 1},

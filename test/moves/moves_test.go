@@ -42,6 +42,10 @@ func obstacles() []obstacle {
 			insist(w)
 			unlimit(w)
 		}},
+		{name: "target drops its oldest", before: func(w *world) { policy(w, object{"max-length": 2}) }, during: func(w *world) { insist(w); unlimit(w) },
+			fits: func(m mover, _ string, _, rabbitTarget bool) bool {
+				return m.name != "shovel" && !m.annotates && !rabbitTarget
+			}},
 		{name: "target missing", before: func(w *world) { w.target.do("DELETE", cmp.Or(w.missing, "queues/VHOST/"+w.to), nil) },
 			during: func(w *world) { insist(w); w.declareTarget() }},
 		{name: "target deleted meanwhile", fits: ownTarget, many: true, during: deleteWhenEmpty},

@@ -18,6 +18,8 @@ type Move struct {
 	Shows         bool
 	// Again: the message has been accepted once, so it is no duplicate.
 	Again bool
+	// DropHead: a full queue may drop older messages for it. Otherwise such a queue refuses it.
+	DropHead bool
 	// NoHeaders: the original had no headers property.
 	NoHeaders bool
 	// DelayMillis is what is left of its wait in an exchange that delays messages, 0 if it was not waiting.
@@ -49,6 +51,8 @@ func ParseMove(headers []byte) (m Move, err *amqp.Error) {
 			ok, want = hasKey, "a text of at most 255 bytes"
 		case "again":
 			m.Again, ok = f.Value.(bool)
+		case "drop-head":
+			m.DropHead, ok = f.Value.(bool)
 		case "no-headers":
 			m.NoHeaders, ok = f.Value.(bool)
 		case "delay":
@@ -76,7 +80,7 @@ func badMove(why string) *amqp.Error {
 
 // Table returns the value of the MoveHeader that says m.
 func (m Move) Table() amqp.Table {
-	t := amqp.Table{{Key: "again", Value: m.Again}, {Key: "no-headers", Value: m.NoHeaders}}
+	t := amqp.Table{{Key: "again", Value: m.Again}, {Key: "drop-head", Value: m.DropHead}, {Key: "no-headers", Value: m.NoHeaders}}
 	if m.Shows {
 		t = append(t, amqp.Field{Key: "exchange", Value: m.Exchange}, amqp.Field{Key: "routing-key", Value: m.Key})
 	}

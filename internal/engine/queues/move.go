@@ -61,8 +61,8 @@ func (it *Publish) Again() bool {
 func (w *Worker) offerMoved(q *Queue, it *Publish, place int, value *queue.Value, back *uint64) {
 	c := q.config
 	neverFits := c.MaxLength == 0 || c.MaxLengthBytes >= 0 && int64(it.BodyBytes) > c.MaxLengthBytes
-	if neverFits && back == nil && c.Overflow == queue.DropHead && q.m.ReadyCount() > 0 {
-		w.decline(q, it, place) // it would push out all other messages first
+	if back == nil && q.m.WouldDrop(it.BodyBytes) && (neverFits || !it.Move.DropHead) {
+		w.decline(q, it, place) // it would push out other messages, perhaps the copies before it
 		return
 	}
 	before, dropped, delivered := it.fate, q.m.Totals().Dropped, len(w.out.Deliveries)
