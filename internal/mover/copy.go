@@ -18,13 +18,16 @@ const (
 // Route is an exchange and a routing key.
 type Route struct{ Exchange, Key string }
 
-// Copy is a message for a target. Seen, Again and Delay only have an effect at a broker that is Extended.
+// Copy is a message for a target. Seen, Again, DropHead and Delay only have an effect at a broker that is Extended.
 type Copy struct {
 	To Route
 	// Seen is what the consumer sees instead of To. If it is set, the headers CC and BCC route nothing.
 	Seen *Route
 	// Again: the message has been accepted once, so deduplication must not take it for its own duplicate.
 	Again bool
+	// DropHead: a full queue may drop its oldest messages for the copy, if that is its overflow setting. Otherwise
+	// it refuses the copy.
+	DropHead bool
 	// Delay, if above 0, is what is left of the message's delay at a delayed exchange.
 	Delay   time.Duration
 	Message amqp.Publishing
@@ -68,6 +71,9 @@ func moveOf(c *Copy) amqp.Table {
 	}
 	if c.Again {
 		move["again"] = true
+	}
+	if c.DropHead {
+		move["drop-head"] = true
 	}
 	if c.Delay > 0 {
 		move["delay"] = int64((c.Delay + time.Millisecond - 1) / time.Millisecond)

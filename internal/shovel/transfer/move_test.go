@@ -91,6 +91,19 @@ func TestDeliveryLimit(t *testing.T) {
 	}
 }
 
+// TestDropHead: a queue that keeps only the latest messages does so behind a shovel, too.
+func TestDropHead(t *testing.T) {
+	n := open(t, broker.Config{})
+	ch := n.channel()
+	declare(t, ch, "to", amqp.Table{"x-max-length": 3})
+	publish(t, ch, "from", 0, 10)
+	n.shovel("s", map[string]any{"src-queue": "from", "dest-queue": "to"})
+	n.await("forwarded", "10")
+	if d := next(t, ch, "to"); d.MessageId != "7" {
+		t.Errorf("the oldest message is %s", d.MessageId)
+	}
+}
+
 func TestWhatTheConsumerSees(t *testing.T) {
 	for _, c := range []struct {
 		value         map[string]any
