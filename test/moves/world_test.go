@@ -80,7 +80,7 @@ func (w *world) declareQueues() {
 // message has every property, and a header of every type.
 func (w *world) message(i int) (key string, m amqp.Publishing) {
 	id, at := strconv.Itoa(i), time.Unix(1_700_000_000, 0)
-	return "order.new." + id, amqp.Publishing{
+	m = amqp.Publishing{
 		ContentType: "application/octet-stream", ContentEncoding: "identity", DeliveryMode: 2, Priority: 3, CorrelationId: "c" + id, ReplyTo: "answers",
 		MessageId: id, Timestamp: at, Type: "order", UserId: "guest", AppId: "shop",
 		Headers: amqp.Table{"x-deduplication-header": id, "int8": int8(-1), "int16": int16(0), "int32": int32(7), "int64": int64(math.MaxInt64),
@@ -88,6 +88,10 @@ func (w *world) message(i int) (key string, m amqp.Publishing) {
 			"empty": "", "no": false, "void": nil, "table": amqp.Table{"list": []any{int32(1), "two"}}},
 		Body: bytes.Repeat([]byte(id+";"), w.size/(len(id)+1)),
 	}
+	if w.kind == stream && w.source.process == nil { // RabbitMQ's streams hold AMQP 1.0, which keeps only simple headers
+		m.Headers = amqp.Table{"x-deduplication-header": id, "int64": int64(math.MaxInt64)}
+	}
+	return "order.new." + id, m
 }
 
 // fill publishes the messages.
