@@ -53,6 +53,10 @@ func queueSums(t *text, sum *status.VHost) {
 	t.gauge("queue_messages_bytes", "Size of the bodies of ready and unacknowledged messages", float64(sum.ReadyBytes+sum.UnackedBytes))
 	t.gauge("queue_consumers", "Consumers on queues", float64(sum.Consumers))
 	t.gauge("warren_queue_messages_delayed", "Messages that have come back and wait for their next delivery", float64(sum.Delayed))
+	discarded := t.family("counter", "warren_messages_discarded_total", "Messages that were thrown away on request, by reason")
+	for why, n := range sum.Discarded {
+		t.sample(discarded, `reason="`+status.Discard(why).String()+`"`, float64(n))
+	}
 }
 
 // ofProtocol is the label for everything that AMQP clients do.

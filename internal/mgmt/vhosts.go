@@ -54,6 +54,13 @@ func (q *request) vhostRow(s *status.VHost) object {
 		o = counted(o, "recv_oct", s.ReadBytes, s.ReadBytesRate)
 		o = counted(o, "send_oct", s.WrittenBytes, s.WrittenBytesRate)
 	}
+	if s.Discarded != (status.Discards{}) {
+		var reasons object
+		for why, n := range s.Discarded {
+			reasons = reasons.With(status.Discard(why).String(), n)
+		}
+		o = o.With("messages_discarded", reasons)
+	}
 	stats := messageStats(&s.Counts, &s.Rates, publishKinds())
 	if len(stats) > 0 { // RabbitMQ shows either all of these or none
 		stats = appendKinds(object{}, &s.Counts, &s.Rates, append(publishKinds(), deliverKinds()...))
