@@ -155,13 +155,16 @@ type reader struct {
 	visitor
 	queue string
 	seen  map[deadletter.Identity]bool
-	// toTheEnd means that it goes on when the visitor has enough.
-	toTheEnd, enough bool
+	// When the visitor has enough, the reader may have to go on to keep the queue's order: to the end, or
+	// past the messages that have been given back before.
+	enough, toTheEnd, pastReturned bool
 }
 
 func (r *reader) Look(ctx context.Context, m *browse.Message) (more bool, err error) {
+	_, returned := m.Delivery.Headers["x-acquired-count"]
+	goOn := r.toTheEnd || r.pastReturned && returned
 	if r.enough {
-		return true, nil
+		return goOn, nil
 	}
 	l, odd := letter.Read(r.queue, m.Delivery)
 	h := &held{DeadLetter: deadLetterOf(&l), odd: odd, from: m}
@@ -171,7 +174,7 @@ func (r *reader) Look(ctx context.Context, m *browse.Message) (more bool, err er
 	}
 	more, err = r.look(ctx, h)
 	r.enough = !more
-	return more || r.toTheEnd, err
+	return more || goOn, err
 }
 
 func (r *reader) Finish(ctx context.Context) { r.finish(ctx) }
@@ -188,7 +191,8 @@ func (d *DeadLetters) visit(ctx context.Context, v visitor) error {
 		return fmt.Errorf("reliable: dead letters in %q: %w", d.queue, err)
 	}
 	how := browse.Options{Settle: d.client.server.SettleTime(), ExactCount: d.client.server.CountsExactly(), NotAutoDelete: d.ours}
-	err = browse.Queue(ctx, conn, d.queue, how, &reader{visitor: v, queue: d.queue, seen: map[deadletter.Identity]bool{}, toTheEnd: d.toTheEnd})
+	err = browse.Queue(ctx, conn, d.queue, how, &reader{visitor: v, queue: d.queue, seen: map[deadletter.Identity]bool{},
+		toTheEnd: d.toTheEnd, pastReturned: d.client.server.ReturnsBehindReturned()})
 	if refused, ok := errors.AsType[*amqp.Error](err); ok && refused.Code == amqp.NotFound && d.without {
 		return nil
 	}

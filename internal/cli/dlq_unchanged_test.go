@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -48,7 +49,10 @@ func contents(t *testing.T, ch *amqp.Channel, queue string, n int) (list []strin
 func TestDeadLettersAreUnchangedByLooksAndDryRuns(t *testing.T) {
 	m := clitest.NewManaged(t)
 	t.Setenv(connect.APIEnv, m.API)
-	const letters = 600 // more than one consumer takes
+	letters := 40
+	if os.Getenv(clitest.PeerEnv) != "" {
+		letters = 600 // more than one consumer takes, which matters for the order on RabbitMQ
+	}
 	ch, work, older := clitest.ConfirmChannel(t, m.URL), m.Queue("work", nil), countsLooks(t, m.URL)
 	for name, c := range map[string]struct {
 		autoDelete bool
@@ -90,7 +94,7 @@ func TestDeadLettersAreUnchangedByLooksAndDryRuns(t *testing.T) {
 			}
 		}
 		if got, want := contents(t, ch, dead, letters), contents(t, ch, twin, letters); !slices.Equal(got, want) {
-			t.Errorf("%s has\n%s\nwant\n%s", name, strings.Join(got, "\n"), strings.Join(want, "\n"))
+			t.Errorf("%s differs from its twin; it has %d messages, beginning with\n%s\nwant\n%s", name, len(got), got[0], want[0])
 		}
 		if sent := contents(t, ch, work, 0); len(sent) > 0 {
 			t.Errorf("%s: %d messages were sent", name, len(sent))

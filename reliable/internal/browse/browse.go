@@ -82,11 +82,11 @@ func Queue(ctx context.Context, conn *link.Conn, queue string, o Options, v Visi
 	}
 	giveBack, take := w.giveBack, w.consume
 	if w.most == 0 || !o.NotAutoDelete && !outlastsConsumers(ctx, conn, queue) {
-		giveBack, take = func() { w.giveBackPolled(ctx) }, w.poll
+		giveBack, take = w.giveBackPolled, w.poll
 	}
 	defer func() {
 		back := w.expected - w.taken + len(w.open)
-		if giveBack(); o.Settle > 0 {
+		if giveBack(ctx); o.Settle > 0 {
 			w.awaitReady(ctx, back)
 		}
 	}()
@@ -155,13 +155,16 @@ func bounded(ctx context.Context, f func() error) error {
 // giveBack returns all messages. To keep their order, it returns everything that one consumer has
 // at once, and starts with the oldest consumer. If that fails, all messages return when the channel
 // is closed.
-func (w *walk) giveBack() {
+func (w *walk) giveBack(ctx context.Context) {
+	ctx, cancel := ending.Outlasting(ctx, scanGoodbye)
+	defer cancel()
 	for _, end := range w.ends[:max(0, len(w.ends)-1)] {
 		if tag := w.open.last(end); tag > 0 {
 			if w.ch.Nack(tag, true, true) != nil {
 				return
 			}
 			maps.DeleteFunc(w.open, func(open uint64, _ bool) bool { return open <= tag })
+			_, _ = w.left(ctx) // RabbitMQ mixes up what is given back faster than its queue takes it
 		}
 	}
 	_ = w.ch.Nack(0, true, true) // includes messages that were delivered and not looked at

@@ -84,6 +84,10 @@ func (s Server) SettleTime() time.Duration {
 	return 0
 }
 
+// ReturnsBehindReturned reports whether a quorum queue puts a message that is given back behind those that
+// were given back earlier, and not where it was.
+func (s Server) ReturnsBehindReturned() bool { return s.rabbitFrom(4, 3) }
+
 // RequeueCounts reports whether giving a message back to a quorum queue by basic.nack counts
 // towards its delivery limit.
 func (s Server) RequeueCounts() bool { return !s.rabbitFrom(4, 3) }
