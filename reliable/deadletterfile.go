@@ -163,7 +163,9 @@ func (d *DeadLetters) Import(ctx context.Context, r io.Reader) (Report, error) {
 		if err := to.store(ctx, &dead, d.queue); err != nil {
 			return report, importError(report.Scanned, err)
 		}
-		report.Done++
+		if report.Done++; to.stopped != nil {
+			return report, importError(report.Scanned, to.stopped)
+		}
 	}
 	return report, nil
 }

@@ -3,6 +3,7 @@ package reliable
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -33,6 +34,11 @@ type letterTarget struct {
 	extended bool
 	tell     func(string)
 	told     map[string]bool
+
+	// See drophead.go.
+	asking    *amqp.Channel
+	untelling map[string]bool // queues whose length shows nothing
+	stopped   error
 }
 
 func (d *DeadLetters) openTarget(ctx context.Context) (*letterTarget, error) {
@@ -41,14 +47,18 @@ func (d *DeadLetters) openTarget(ctx context.Context) (*letterTarget, error) {
 		return nil, err
 	}
 	t := &letterTarget{client: d.client, conn: conn, mover: mover.NewTarget(conn.Connection), extended: mover.Extended(conn.Connection),
-		tell: d.warn, told: map[string]bool{}}
+		tell: d.warn, told: map[string]bool{}, untelling: map[string]bool{}}
 	if t.tell == nil {
 		t.tell = func(text string) { d.client.config.Logger.Warn(text, "queue", d.queue) }
 	}
 	return t, nil
 }
 
-func (t *letterTarget) close() { t.mover.Close() }
+func (t *letterTarget) close() {
+	if t.mover.Close(); t.asking != nil {
+		go t.asking.Close() // a blocked broker does not answer; it ends with the connection at the latest
+	}
+}
 
 // warn passes on a warning, once.
 func (t *letterTarget) warn(text string) {
@@ -80,7 +90,8 @@ func (t *letterTarget) adapt(c *mover.Copy) {
 	}
 }
 
-// publish returns nil for each copy that is stored in a queue, and a *PublishError for the others.
+// publish publishes the first copies, at least one. It returns nil for each that is stored in a queue,
+// and a *PublishError for the others.
 // After ctx has ended, it waits for confirms for the duration grace.
 func (t *letterTarget) publish(ctx context.Context, grace time.Duration, copies []mover.Copy) []error {
 	errs := make([]error, len(copies))
@@ -90,9 +101,19 @@ func (t *letterTarget) publish(ctx context.Context, grace time.Duration, copies 
 		}
 		return errs
 	}
-	ctx, cancel := ending.Outlasting(ctx, grace)
+	if before, telling := t.idleLength(ctx, copies[0].To); telling {
+		copies, errs = copies[:1], errs[:1]
+		defer func() {
+			if errs[0] == nil {
+				t.checkGrowth(ctx, copies[0].To, before)
+			}
+		}()
+	} else if other := slices.IndexFunc(copies, func(c mover.Copy) bool { return c.To != copies[0].To && c.To.Exchange == "" }); other > 0 && !t.extended {
+		copies, errs = copies[:other], errs[:other] // that queue may be idle
+	}
+	patient, cancel := ending.Outlasting(ctx, grace)
 	defer cancel()
-	for i, o := range t.mover.Publish(ctx, copies) {
+	for i, o := range t.mover.Publish(patient, copies) {
 		kind, cause := ErrUnconfirmed, o.Err
 		said, closed := errors.AsType[*amqp.Error](o.Err)
 		switch {
@@ -128,12 +149,12 @@ func (t *letterTarget) unblocked(ctx context.Context) error {
 	}
 }
 
-// lost returns an error if nothing can be published any more.
-func (t *letterTarget) lost() error {
+// ended returns an error if nothing can be published any more.
+func (t *letterTarget) ended() error {
 	if t.conn.IsClosed() {
 		return amqp.ErrClosed
 	}
-	return nil
+	return t.stopped
 }
 
 func copyError(c *mover.Copy, kind error, sent bool, cause error) error {

@@ -149,9 +149,10 @@ func (c *Consumer) publishCopy(t *task, r *replacement) error {
 	if c.client.dropsDuplicatesSilently(t.sub.Conn) && r.delay == 0 && r.as != OutcomeDeadLetter {
 		delete(m.Headers, headers.Deduplication) // the original is still in the queue
 	}
+	dropHead := r.as == OutcomeDeadLetter || r.delay > 0 // a bounded queue there must not jam the work queue
 	publish := func(on *sender.Sender) error {
 		return on.Publish(c.copying, &sender.Message{Exchange: exchange, Key: key, Copy: true,
-			Publishing: mover.Prepare(extended, &mover.Copy{Again: true, Message: m})})
+			Publishing: mover.Prepare(extended, &mover.Copy{Again: true, DropHead: dropHead, Message: m})})
 	}
 	if mover.Changes(t.sub.Conn.Connection, &mover.Copy{Message: m})&mover.ChangedUserID == 0 {
 		return publish(c.copies)

@@ -1,6 +1,7 @@
 package reliable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,7 +97,7 @@ func (d *DeadLetters) Redrive(ctx context.Context, f Filter, o RedriveOptions) (
 	if err = d.visit(ctx, r); err == nil && len(r.open) > 0 {
 		err = context.Cause(ctx) // it has ended before the last ones were sent
 	}
-	return r.report, err
+	return r.report, cmp.Or(err, target.stopped)
 }
 
 // redrive is the visitor of Redrive.
@@ -155,7 +156,7 @@ func (v *redrive) look(ctx context.Context, h *held) (bool, error) {
 	if rate > 0 || len(v.open) == redriveWindow || !v.more() {
 		v.send(ctx)
 	}
-	return v.more(), v.target.lost()
+	return v.more(), v.target.ended()
 }
 
 // more reports whether the limit allows another message.
@@ -168,14 +169,15 @@ func (v *redrive) finish(ctx context.Context) { v.send(ctx) }
 
 // send publishes the open dead letters, and removes those from their queue that another has stored.
 func (v *redrive) send(ctx context.Context) {
-	for len(v.open) > 0 && ctx.Err() == nil && !v.open[0].from.Lost() {
+	for len(v.open) > 0 && ctx.Err() == nil && v.target.stopped == nil && !v.open[0].from.Lost() {
 		batch := v.open
-		v.open = nil
 		copies := make([]mover.Copy, len(batch))
 		for i, out := range batch {
 			copies[i] = out.copy
 		}
-		for i, err := range v.target.publish(ctx, v.options.Grace, copies) {
+		errs := v.target.publish(ctx, v.options.Grace, copies)
+		v.open = batch[len(errs):]
+		for i, err := range errs {
 			v.conclude(batch[i], err)
 		}
 	}

@@ -356,3 +356,17 @@ func TestReadDeadLetters(t *testing.T) {
 		}
 	}
 }
+
+// Dead letters that one consumer of the walk has got are removed while the next one is at work.
+func TestARedriveOfEverySecondOfManyDeadLetters(t *testing.T) {
+	b := brokertest.New(t)
+	ch := confirming(t, b)
+	bury(t, ch, 2400)
+	declare(t, ch, "work", nil)
+	n := 0
+	second := reliable.Filter{Match: func(*reliable.DeadLetter) bool { n++; return n%2 == 0 }}
+	r, err := open(t, b).DeadLettersIn("work.dlq").Redrive(within(t, patience), second, reliable.RedriveOptions{})
+	if err != nil || r.Done != 1200 || count(t, ch, "work") != 1200 || count(t, ch, "work.dlq") != 1200 {
+		t.Errorf("%+v %v", r, err)
+	}
+}

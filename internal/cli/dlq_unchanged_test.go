@@ -120,3 +120,22 @@ func TestDeadLettersShowTextAsText(t *testing.T) {
 		}
 	}
 }
+
+func TestDeadLettersDoNotPushOutABacklog(t *testing.T) {
+	c := newDeadLetterBench(t)
+	c.deadLetterMany(10)
+	bounded := c.Queue + ".bounded"
+	if _, err := c.Channel.QueueDeclare(bounded, true, false, false, false, amqp.Table{"x-max-length": int32(3)}); err != nil {
+		t.Fatal(err)
+	}
+	defer c.Channel.QueueDelete(bounded, false, false, false)
+	sent, says := 3, "refused by the broker"
+	if os.Getenv(clitest.PeerEnv) != "" { // RabbitMQ only shows it afterwards
+		sent, says = 4, "seems to be full"
+	}
+	got := clitest.Run(t, "", "dlq", "redrive", c.dead, "--all", "--to-queue", bounded)
+	if got.Code != command.ExitFailed || !strings.Contains(got.Stdout, fmt.Sprint(sent, " dead letters sent back")) || !strings.Contains(got.Stderr, says) {
+		t.Errorf("%+v", got)
+	}
+	c.has(c.dead, 10-sent)
+}

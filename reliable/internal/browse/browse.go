@@ -34,7 +34,9 @@ func (m *Message) Ack() error {
 	if err := m.walk.ch.Ack(tag, false); err != nil {
 		return err
 	}
-	delete(m.walk.open, tag)
+	if delete(m.walk.open, tag); tag > m.walk.before {
+		m.walk.held--
+	}
 	return nil
 }
 
@@ -181,6 +183,8 @@ type walk struct {
 	visitor  Visitor
 	open     openTags
 	newest   uint64   // the latest delivery tag
+	before   uint64   // the latest delivery tag before the current consumer
+	held     int      // how many open messages the current consumer has
 	ends     []uint64 // the last delivery tag of each consumer
 }
 
@@ -217,10 +221,11 @@ func (w *walk) batch(ctx context.Context, tag string) (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	before, last := len(w.open), time.Now()
+	last := time.Now()
+	w.before, w.held = w.newest, 0
 	idle := time.NewTimer(scanIdle)
 	defer idle.Stop()
-	for len(w.open)-before < scanBatch {
+	for w.held < scanBatch {
 		var raw amqp.Delivery
 		var there bool
 		select {
@@ -271,6 +276,7 @@ func (w *walk) look(ctx context.Context, raw *amqp.Delivery) (more bool, err err
 	w.open[raw.DeliveryTag] = true
 	w.newest = raw.DeliveryTag
 	w.taken++
+	w.held++
 	more, err = w.visitor.Look(ctx, &Message{raw, w})
 	return more && w.taken < w.most, err
 }
