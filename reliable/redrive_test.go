@@ -83,9 +83,9 @@ func redrive(t testing.TB, d *reliable.DeadLetters, o reliable.RedriveOptions) r
 	return r
 }
 
-// bury puts n dead letters into work.dlq, which would drop a message at its first failed delivery. They
+// putDeadLetters puts n dead letters into work.dlq, which would drop a message at its first failed delivery. They
 // come from the exchange "events", have no ids, and differ only in a header.
-func bury(t *testing.T, ch *amqp.Channel, n int) {
+func putDeadLetters(t *testing.T, ch *amqp.Channel, n int) {
 	t.Helper()
 	declare(t, ch, "work.dlq", amqp.Table{"x-queue-type": "quorum", "x-delivery-limit": int32(0)})
 	for i := range n {
@@ -93,7 +93,7 @@ func bury(t *testing.T, ch *amqp.Channel, n int) {
 	}
 }
 
-// numbers takes the messages of bury from a queue.
+// numbers takes the messages of putDeadLetters from a queue.
 func numbers(t *testing.T, ch *amqp.Channel, queue string) (list []int) {
 	t.Helper()
 	for _, m := range drain(t, ch, queue) {
@@ -123,7 +123,7 @@ func TestARedriveRemovesOnlyWhatIsStored(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := brokertest.New(t)
 			ch := confirming(t, b)
-			bury(t, ch, len(all))
+			putDeadLetters(t, ch, len(all))
 			if c.work != nil {
 				declare(t, ch, "work", c.work)
 			}
@@ -154,7 +154,7 @@ func TestARedriveRemovesOnlyWhatIsStored(t *testing.T) {
 func TestARedriveToAQueueThatIsDeletedMeanwhile(t *testing.T) {
 	b := brokertest.New(t)
 	ch := confirming(t, b)
-	bury(t, ch, 130)
+	putDeadLetters(t, ch, 130)
 	declare(t, ch, "work", nil)
 	deleted := 0
 	r := redrive(t, open(t, b).DeadLettersIn("work.dlq"), reliable.RedriveOptions{Edit: func(d *reliable.DeadLetter) {
@@ -170,7 +170,7 @@ func TestARedriveToAQueueThatIsDeletedMeanwhile(t *testing.T) {
 func TestARedriveThatGivesUpOnABlockedBrokerHasSentNothing(t *testing.T) {
 	b := brokertest.NewDurable(t)
 	ch, c := confirming(t, b), open(t, b)
-	bury(t, ch, 5)
+	putDeadLetters(t, ch, 5)
 	declare(t, ch, "work", nil)
 	p := toolkittest.Publisher[order](t, c, reliable.ToQueue(orders))
 	b.FillDisk()
@@ -193,7 +193,7 @@ func TestAnInterruptedRedriveWaitsForItsConfirms(t *testing.T) {
 	for _, confirmed := range []bool{true, false} {
 		b := brokertest.New(t)
 		ch := confirming(t, b)
-		bury(t, ch, 130)
+		putDeadLetters(t, ch, 130)
 		declare(t, ch, "work", nil)
 		o := reliable.RedriveOptions{Edit: func(d *reliable.DeadLetter) {
 			if d.Headers["x-deduplication-header"] == "115" {
@@ -227,7 +227,7 @@ func TestAnInterruptedRedriveWaitsForItsConfirms(t *testing.T) {
 func TestARedriveByAUserWhoMayNotPublishToTheOrigin(t *testing.T) {
 	b := brokertest.New(t)
 	ch := confirming(t, b)
-	bury(t, ch, 3)
+	putDeadLetters(t, ch, 3)
 	declare(t, ch, "work", nil)
 	var warnings []string
 	r := redrive(t, openAs(t, b, `^amq\.default$`).DeadLettersIn("work.dlq").OnWarning(func(text string) {
@@ -261,7 +261,7 @@ func TestLookingDoesNotDeleteAnAutoDeleteQueue(t *testing.T) {
 func TestAPurgeLeavesWhatArrivesMeanwhile(t *testing.T) {
 	b := brokertest.New(t)
 	ch := confirming(t, b)
-	bury(t, ch, 3)
+	putDeadLetters(t, ch, 3)
 	arrive := reliable.Filter{Match: func(*reliable.DeadLetter) bool { send(t, ch, "", "work.dlq", amqp.Publishing{}); return true }}
 	r, err := open(t, b).DeadLettersIn("work.dlq").Purge(within(t, patience), arrive, reliable.PurgeOptions{})
 	if err != nil || r.Done != 3 || count(t, ch, "work.dlq") != 3 {
@@ -361,7 +361,7 @@ func TestReadDeadLetters(t *testing.T) {
 func TestARedriveOfEverySecondOfManyDeadLetters(t *testing.T) {
 	b := brokertest.New(t)
 	ch := confirming(t, b)
-	bury(t, ch, 2400)
+	putDeadLetters(t, ch, 2400)
 	declare(t, ch, "work", nil)
 	n := 0
 	second := reliable.Filter{Match: func(*reliable.DeadLetter) bool { n++; return n%2 == 0 }}

@@ -58,7 +58,7 @@ func TestNetworkDelays(t *testing.T) {
 	n := NetworkIn("", Quorum)
 	topo := n.Topology()
 	q := Queue{Name: "a.b"}
-	topo.Bindings = append(topo.Bindings, q.delays(n, Server{}).Bindings...)
+	topo.Bindings = append(topo.Bindings, q.Delays(n, Server{}).Bindings...)
 	check := func(d time.Duration) {
 		exchange, key := n.Route(d, q.Name)
 		if d <= 0 {
@@ -88,7 +88,7 @@ func TestNetworkDelays(t *testing.T) {
 func TestNetworkSuffixes(t *testing.T) {
 	n := NetworkIn("", Quorum)
 	_, key := n.Route(Unit, "a.b")
-	bindings := Queue{Name: "b"}.delays(n, Server{}).Bindings
+	bindings := Queue{Name: "b"}.Delays(n, Server{}).Bindings
 	last := bindings[len(bindings)-1]
 	if last.Source != n.out() || topicMatches(strings.Split(last.RoutingKey, "."), strings.Split(key, ".")) {
 		t.Errorf("binding %q takes %q", last.RoutingKey, key)
