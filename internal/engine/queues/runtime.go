@@ -94,6 +94,8 @@ type VHost interface {
 	Traced() bool
 	// Count adds what a worker has counted in queues of one type.
 	Count(t topology.QueueType, c *status.Counts)
+	// CountDiscarded counts messages that were thrown away on request.
+	CountDiscarded(why status.Discard, messages int)
 }
 
 // New returns a runtime that keeps everything in memory.
