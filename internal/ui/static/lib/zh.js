@@ -671,6 +671,8 @@ export const chinese = {
   'The shovel is saved, and begins at once.': 'Shovel 已保存，并立即开始工作。',
   Moved: '已转移',
   'On their way': '途中',
+  'Dropped, because no queue took them': '因没有队列接收而丢弃',
+  'Dropped as duplicates': '作为重复消息丢弃',
   'Still to move': '剩余',
   failed: '失败',
   starting: '正在启动',

@@ -33,6 +33,8 @@ export const shovel = {
       ['Since', since(it, c)],
       ['From', placeOf(it.from)],
       ['To', placeOf(it.to)],
+      ['Dropped, because no queue took them', it.dropped_unroutable > 0 && number(it.dropped_unroutable)],
+      ['Dropped as duplicates', it.dropped_duplicates > 0 && number(it.dropped_duplicates)],
       ['Still to move', typeof it.remaining === 'number' && number(it.remaining)],
     ]),
     Object.keys(it.settings).length > 0 &&
