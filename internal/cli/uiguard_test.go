@@ -142,6 +142,32 @@ func TestDeadLettersBesideAConsumer(t *testing.T) {
 	}
 }
 
+// TestDeadLettersIntoAShortQueue: a job pushes nothing out of a target that drops its oldest messages.
+func TestDeadLettersIntoAShortQueue(t *testing.T) {
+	m := clitest.NewManaged(t)
+	b := logInToUI(t, m)
+	from, short, small := m.Queue("from", nil), m.Queue("short", amqp.Table{"x-max-length": 5}), m.Queue("small", amqp.Table{"x-max-length-bytes": 4})
+	if err := m.Channel.QueueBind(short, "k", "amq.direct", false, nil); err != nil {
+		t.Fatal(err)
+	}
+	fillWithNumbers(t, m, short, 2)
+	fillWithNumbers(t, m, from, 10)
+	for _, c := range []struct {
+		target string
+		done   int
+	}{{`{"queue":"` + small + `"}`, 4}, {`{"queue":"` + small + `"}`, 0}, {`{"queue":"` + short + `"}`, 3}, {`{"exchange":"amq.direct","routing_key":"k"}`, 0}} {
+		if j := b.job(uiQueue(m, from), `{"action":"move","target":`+c.target+`}`); j.Done != c.done || len(j.Problems) != 1 {
+			t.Errorf("%s: %+v, want %d done", c.target, j, c.done)
+		}
+	}
+	wantNumbers(t, m, small, 4)
+	waitFor(t, m, short, 5)
+	waitFor(t, m, from, 3)
+	if d, _, err := m.Channel.Get(short, true); err != nil || string(d.Body) != "0" {
+		t.Errorf("the oldest message of the target is %q: %v", d.Body, err)
+	}
+}
+
 // TestDefinitionsThroughUI: RabbitMQ would take a dry run for the change itself, so none reaches the broker.
 func TestDefinitionsThroughUI(t *testing.T) {
 	m := clitest.NewManaged(t)

@@ -19,6 +19,7 @@
 //	hold.go     the messages that are held of one queue
 //	release.go  how they return to the queue
 //	mover.go    desk.Mover: how jobs take, publish and acknowledge
+//	room.go     how many copies a target takes without dropping others
 //	doctor.go   the findings of warren doctor
 //	convert.go  conversion between the types of the AMQP client and ours
 //

@@ -72,8 +72,9 @@ func (a *account) checkSameBroker(ctx context.Context) error {
 	return errors.New("nothing is changed: to check that --url and --api are the same broker, you need permissions in one of its virtual hosts")
 }
 
-// describe asks the API about a queue. RabbitMQ tells the policy of a new queue only after some seconds.
-func (a *account) describe(vhost, name string) (*rows.Queue, error) {
+// describe asks the API about a queue. RabbitMQ tells the policy of a new queue only after some seconds,
+// which describe waits for if needsPolicy says so.
+func (a *account) describe(vhost, name string, needsPolicy func(*rows.Queue) bool) (*rows.Queue, error) {
 	const askEvery = 250 * time.Millisecond
 	ctx, cancel := context.WithTimeout(context.Background(), askWithin+3*mgmtclient.StatsDelay)
 	defer cancel()
@@ -83,7 +84,7 @@ func (a *account) describe(vhost, name string) (*rows.Queue, error) {
 			Policy json.RawMessage `json:"effective_policy_definition"` // nil until RabbitMQ tells it
 		}
 		err := a.api.Send(ctx, mgmtclient.Request{Method: http.MethodGet, Path: mgmtclient.Path("queues", vhost, name)}, &q)
-		if err != nil || q.Type != "quorum" {
+		if err != nil || q.Policy == nil && !needsPolicy(&q.Queue) {
 			return &q.Queue, err
 		}
 		if q.Policy != nil {
@@ -123,7 +124,7 @@ func whyNotHeld(q *rows.Queue, version string) string {
 
 // newHold returns an empty hold without a channel. It refuses a queue whose messages a look would harm.
 func (a *account) newHold(c *client.Connection, vhost, queue string) (*hold, error) {
-	q, err := a.describe(vhost, queue)
+	q, err := a.describe(vhost, queue, func(q *rows.Queue) bool { return q.Type == "quorum" })
 	why := ""
 	if err != nil {
 		why = "it is not known what that would do to them: " + err.Error()

@@ -3,6 +3,8 @@ package uiproxy
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math"
 	"time"
 
 	client "github.com/rabbitmq/amqp091-go"
@@ -22,9 +24,13 @@ type jobMover struct {
 	// the held messages could then be neither acknowledged nor given back. Both are nil until the first copy.
 	conn     *client.Connection
 	target   *mover.Target
+	room     *room           // nil at a broker that refuses a copy for which it has no room
 	copies   []mover.Copy    // of the current batch; Wait publishes them
 	outcomes []mover.Outcome // of the latest Wait
 }
+
+// notPublished is the number of a copy for which its target has no room.
+const notPublished = math.MaxUint64
 
 var errConnectionLost = errors.New("the connection to RabbitMQ was lost: what is not done is in the queue again")
 
@@ -51,20 +57,36 @@ func (m *jobMover) TakeUnread(queue string, id status.MessageID) (tag uint64, ok
 }
 
 // Publish implements desk.Mover.
-func (m *jobMover) Publish(_ context.Context, c status.Move) (number uint64, err error) {
+func (m *jobMover) Publish(ctx context.Context, c status.Move) (number uint64, err error) {
 	if m.target == nil {
 		if m.conn, err = mover.Dial(m.account.login(m.vhost)); err != nil {
 			return 0, err
 		}
-		m.target = mover.NewTarget(m.conn)
+		if m.target = mover.NewTarget(m.conn); !mover.Extended(m.conn) {
+			m.room = &room{account: m.account, vhost: m.vhost, reaches: map[mover.Route][]*limited{}, queues: map[string]*limited{}}
+		}
 	}
-	m.copies = append(m.copies, mover.Copy{To: mover.Route{Exchange: c.Exchange, Key: c.Key}, Seen: (*mover.Route)(c.Shown), Again: c.Again,
+	to := mover.Route{Exchange: c.Exchange, Key: c.Key}
+	if m.room != nil {
+		switch full, err := m.room.take(ctx, to, len(c.Body)); {
+		case err != nil:
+			return 0, err
+		case full != "" && to.Exchange != "":
+			return 0, fmt.Errorf("the exchange may lead to the queue %q, which is full and would drop messages: choose a queue as the target", full)
+		case full != "":
+			return notPublished, nil
+		}
+	}
+	m.copies = append(m.copies, mover.Copy{To: to, Seen: (*mover.Route)(c.Shown), Again: c.Again,
 		Message: publishing(c.Properties, c.Body)})
 	return uint64(len(m.copies) - 1), nil
 }
 
 // Wait implements desk.Mover. It fails if an answer is missing, or if the broker does not allow a publish at all.
 func (m *jobMover) Wait(ctx context.Context) error {
+	if m.room != nil {
+		m.room.endBatch()
+	}
 	if len(m.copies) == 0 {
 		return nil
 	}
@@ -79,6 +101,9 @@ func (m *jobMover) Wait(ctx context.Context) error {
 
 // Outcome implements desk.Mover.
 func (m *jobMover) Outcome(number uint64) status.Result {
+	if number == notPublished {
+		return status.Refused
+	}
 	switch m.outcomes[number].Result {
 	case mover.Stored:
 		return status.Accepted

@@ -296,7 +296,7 @@ func (j *job) choose(ctx context.Context) (ids []status.MessageID, err error) {
 				ids = append(ids, m.ID)
 				j.update(func(p *progress) { p.matched++ })
 				if j.dryRun && j.action != "delete" {
-					j.foresee(m)
+					j.previewMessage(m)
 				}
 			}
 		}
@@ -320,8 +320,8 @@ func (j *job) bodyBytes() int {
 	return j.filter.bodyBytes()
 }
 
-// foresee notes in a dry run what the job would report about a message.
-func (j *job) foresee(m *status.Browsed) {
+// previewMessage notes in a dry run what the job would report about a message.
+func (j *job) previewMessage(m *status.Browsed) {
 	if id, ok := j.identityOf(m); ok {
 		if j.sent[id] {
 			j.update(func(p *progress) { p.duplicates++ })

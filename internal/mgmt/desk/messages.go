@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 	"unicode/utf8"
@@ -133,7 +134,7 @@ func (d *Desk) getMessage(q *httpapi.Request) error {
 		if m.ID == id {
 			l := letterOf(name, m)
 			if found = messageObject(m, l, wholeBytes, look); look && m.Unreadable == "" {
-				found = found.With("editable", editable(l))
+				found = slices.Insert(found, 2, httpapi.Member{"editable", editable(l)})
 			}
 		}
 		return false
