@@ -272,7 +272,7 @@ func TestRedriveServer(t *testing.T) {
 	r.want("group", []any{g["reason"], g["origin"], g["messages"], groups["complete"]}, "[maxlen work 3 true]")
 	r.ask("guest", "DELETE", "queues/%2F/work/contents", "", 204)
 	j := r.job("dead", `{"action":"redrive","filter":{"reason":"maxlen","origin":"work"},"edit":{"payload":"repaired"}}`)
-	r.want("redrive", []any{j["done"], j["redriven_to"], r.payloads("work")}, "[3 [map[messages:3 queue:work]] [repaired repaired]]")
+	r.want("redrive", []any{j["done"], j["skipped"], j["redriven_to"], r.payloads("work")}, "[2 1 [map[messages:2 queue:work]] [repaired repaired]]")
 	m := r.get("queues/%2F/work/messages")["messages"].([]any)[0].(object)
 	headers := m["properties"].(object)["headers"].(object)
 	r.want("headers", []any{headers["n"], headers["warren-job"], headers["x-death"]}, fmt.Sprintf("[1 %s <nil>]", j["id"]))

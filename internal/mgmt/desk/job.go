@@ -62,9 +62,10 @@ type job struct {
 	cancel context.CancelFunc
 
 	// These belong to the job's goroutine.
-	keepsRoutes bool                         // what Config.KeepsRoutes says
-	rights      *rights.Rights               // of the user, as of the current batch
-	sent        map[deadletter.Identity]bool // with skip_duplicates: the letters of which a queue has stored a copy
+	deduplicates bool                         // the queue drops duplicates
+	keepsRoutes  bool                         // what Config.KeepsRoutes says
+	rights       *rights.Rights               // of the user, as of the current batch
+	sent         map[deadletter.Identity]bool // with skip_duplicates: the letters of which a queue has stored a copy
 
 	mu sync.Mutex
 	progress
@@ -270,6 +271,7 @@ func (j *job) choose(ctx context.Context) (ids []status.MessageID, err error) {
 		return nil, errors.New("the queue does not exist any more")
 	}
 	s := h.Status()
+	j.deduplicates = s.Deduplicates
 	if j.desk.Hold != nil && j.dryRun && j.filter.selectsAll() && j.edit == nil && j.after == "" {
 		// Taking the messages would mark them as redelivered, and their number is known without that.
 		j.update(func(p *progress) { p.matched = min(s.Ready, maxJobMessages) })

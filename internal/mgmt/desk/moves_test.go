@@ -166,6 +166,18 @@ func TestTargetsThatDoNotStore(t *testing.T) {
 	r.want("moved and left", []any{moved.Exchange, moved.RoutingKey, moved.Headers, left.Redelivered}, "[in k map[x-deduplication-header:same] false]")
 }
 
+// TestMoveIsNoDuplicateOfItself: an exchange that leads back to the queue, and to another one, reaches both.
+func TestMoveIsNoDuplicateOfItself(t *testing.T) {
+	r := newRig(t)
+	ch := r.channel("guest")
+	r.declare("q", `"x-message-deduplication":true`)
+	r.declare("other", "")
+	r.put(ch, "q", deadletter.Message{Exchange: "both", Body: []byte("x"), Properties: amqp.Properties{Headers: amqp.Table{{Key: "x-deduplication-header", Value: "1"}}}})
+	r.must(ch.QueueBind("other", "", "both", false, nil))
+	r.job("q", `{"action":"move","target":{"exchange":"both","routing_key":""}}`)
+	r.want("messages", []any{r.payloads("q"), r.payloads("other")}, "[[x] [x]]")
+}
+
 // TestBlockedTarget: a job waits as long as an alarm lasts, and can be stopped meanwhile.
 func TestBlockedTarget(t *testing.T) {
 	b := brokertest.NewDurable(t)

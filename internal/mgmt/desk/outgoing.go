@@ -48,6 +48,9 @@ func (j *job) outgoing(m *status.Browsed) (c status.Move, ok bool) {
 			l.Properties.Headers = deadletter.Select(c.Properties.Headers, deadletter.FromPublisher)
 		}
 		c.Properties, c.Again = j.redriven(l, m.Properties.Headers, keepsRoute), true
+	case "move":
+		// An exchange may lead back to this queue, which would drop the copy as a duplicate of an original that then goes.
+		c.Again = c.Exchange != "" && j.deduplicates
 	case "undo":
 		c.Properties.Headers, c.Again = undone(m.Properties.Headers), true
 	}

@@ -1,4 +1,4 @@
-package deadletter_test
+package deadlettertest_test
 
 import (
 	"reflect"
