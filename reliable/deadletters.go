@@ -54,7 +54,7 @@ type DeadLetter struct {
 }
 
 // ReasonNoQueue is the reason of a message whose work queue did not exist.
-const ReasonNoQueue = deadletter.ReasonNoQueue
+const ReasonNoQueue = "no-queue"
 
 // FailedAttempt is one of the last attempts of a dead letter.
 type FailedAttempt struct {
