@@ -116,3 +116,21 @@ func TestPoliciesOfAParkingQueue(t *testing.T) {
 		sameIDs(t, "as an ordinary queue", idsIn(t, b.e, "my.parked"), 5)
 	})
 }
+
+// A queue that refuses messages can be over its limit by those that have come back. It keeps them when it becomes a parking
+// queue, and when a policy changes something else.
+func TestOnlyALowerLimitDropsWhatHasComeBack(t *testing.T) {
+	inEachRestart(t, func(t *testing.T, b *restarted) {
+		b.declare("q", "x-max-length", 2, "x-overflow", "reject-publish")
+		b.publish("q", nil, 1)
+		_, tag := b.get("q")
+		b.publish("q", nil, 2, 3)
+		must(t, b.ch.Nack(tag, false, true))
+		b.ch.conn.Flush()
+		setPolicy(t, b.e, catalog.Policies, "all", "", arguments("consumer-timeout", 60_000))
+		b.declare("source", "x-max-length", 0, "x-parking-queue", "q")
+		b.restart()
+		b.publish("source", nil, 4)
+		sameIDs(t, "kept", idsIn(t, b.e, "q"), 1, 2, 3)
+	})
+}

@@ -213,13 +213,14 @@ func (n *naive) dropSurplus() {
 }
 
 func (n *naive) reconfigure(s Settings) {
+	lowered := uint64(s.MaxLength) < uint64(n.cfg.MaxLength) || uint64(s.MaxLengthBytes) < uint64(n.cfg.MaxLengthBytes) // no limit, -1, is the highest
 	n.cfg.Settings = s
 	for _, m := range n.list {
 		if !s.Deduplicates {
 			m.value = 0 // forgotten, even if the queue removes duplicates again later
 		}
 	}
-	if s.Overflow == DropHead || !n.cfg.CountCrashes {
+	if s.Overflow == DropHead || !n.cfg.CountCrashes && lowered {
 		n.dropSurplus()
 	}
 }

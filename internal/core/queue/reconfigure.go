@@ -62,7 +62,7 @@ func (m *Machine) RestoreSettings(s Settings) {
 //   - A new time to live applies to messages that are published from now on. Messages
 //     in the queue keep their deadlines.
 //   - Messages beyond a length limit are dropped from the head at once. A classic queue
-//     does this even if it refuses new messages. A quorum queue that refuses new
+//     does this even if it refuses new messages, if the limit is lower. A quorum queue that refuses new
 //     messages keeps what it has.
 //   - The time after which an unused queue expires counts from its last use. The host
 //     calls Touch if that time changes.
@@ -75,7 +75,7 @@ func (m *Machine) RestoreSettings(s Settings) {
 //   - Deduplicates applies to messages that are published from now on. They are not compared
 //     with the others.
 func (m *Machine) Reconfigure(s Settings, out *Output) {
-	before, layout := m.cfg.ByDeadline, m.cfg.Layout
+	before, layout, keep := m.cfg.ByDeadline, m.cfg.Layout, m.keepsSurplus(s)
 	if s.HoldKeysBy != m.cfg.HoldKeysBy {
 		m.ReleaseKeys("", true, out)
 	}
@@ -92,13 +92,17 @@ func (m *Machine) Reconfigure(s Settings, out *Output) {
 	} else if !s.ByDeadline {
 		m.schedule = schedule{}
 	}
-	if !m.keepsSurplus(s) {
+	if !keep {
 		m.dropSurplus(out)
 	}
 }
 
+// keepsSurplus reports whether new settings drop nothing. A queue that refuses messages can be over its limit by those that have
+// come back from consumers. Only a lower limit may drop these.
 func (m *Machine) keepsSurplus(s Settings) bool {
-	return s.Overflow != DropHead && (m.cfg.CountCrashes || s.KeepsSurplus)
+	lower := func(limit, before int64) bool { return limit >= 0 && (before < 0 || limit < before) }
+	lowered := m.surplus || lower(s.MaxLength, m.cfg.MaxLength) || lower(s.MaxLengthBytes, m.cfg.MaxLengthBytes)
+	return s.Overflow != DropHead && (m.cfg.CountCrashes || s.KeepsSurplus || !lowered)
 }
 
 // Surplus returns how many messages Reconfigure would drop with these settings, and the

@@ -35,8 +35,9 @@ func (q *Queue) beginParking(w *Worker) {
 		return
 	}
 	q.noteParks(w, true)
-	q.configure()
-	q.contents.Reconfigured(w)
+	if before := q.config; *q.configure() != *before {
+		q.contents.Reconfigured(w)
+	}
 }
 
 // noteParks logs whether the queue is a parking queue. Called with q.mu held.
