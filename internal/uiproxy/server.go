@@ -64,15 +64,16 @@ type Config struct {
 // Server is the http.Handler. Make it with New.
 type Server struct {
 	Config
-	api   *mgmtclient.Client
-	amqp  client.URI
-	inner http.Handler
-	page  http.Handler
-	proxy *httputil.ReverseProxy
-	jobs  *desk.Jobs
-	lock  io.Closer // of the file of jobs, or nil
-	done  chan struct{}
-	wait  sync.WaitGroup
+	api       *mgmtclient.Client
+	amqp      client.URI
+	inner     http.Handler
+	page      http.Handler
+	proxy     *httputil.ReverseProxy
+	transport *http.Transport // of proxy
+	jobs      *desk.Jobs
+	lock      io.Closer // of the file of jobs, or nil
+	done      chan struct{}
+	wait      sync.WaitGroup
 
 	mu       sync.Mutex
 	accounts map[[sha256.Size]byte]*account // by name and password
@@ -95,13 +96,14 @@ func New(c Config) (*Server, error) {
 	}
 	s := &Server{Config: c, api: api, amqp: address, page: ui.New(), done: make(chan struct{}),
 		accounts: make(map[[sha256.Size]byte]*account), sessions: make(map[[sha256.Size]byte]*account)}
+	s.transport = &http.Transport{TLSClientConfig: c.APITLS, Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: 16, ResponseHeaderTimeout: time.Minute}
 	s.proxy = &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(target)
 			r.Out.Header.Del("Cookie")
 			r.Out.Header.Del("Origin")
 		},
-		Transport: &http.Transport{TLSClientConfig: c.APITLS, Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: 16, ResponseHeaderTimeout: time.Minute},
+		Transport: s.transport,
 		ModifyResponse: func(r *http.Response) error {
 			r.Header.Del("WWW-Authenticate") // otherwise the browser would show its own password dialog
 			return nil
@@ -152,6 +154,7 @@ func (s *Server) Close() {
 	}
 	clear(s.sessions)
 	s.api.Close()
+	s.transport.CloseIdleConnections()
 	if s.lock != nil {
 		_ = s.lock.Close() // the process ends anyway
 	}
