@@ -19,11 +19,16 @@ const envPrefix = "WARREN_"
 // Sources are the sources from which Load takes values. The zero value gives the
 // defaults.
 type Sources struct {
-	File   string                            // path of the TOML file, or of a rabbitmq.conf; "" means WARREN_CONFIG, which may be missing too
+	File   string                            // path of the TOML file, or of a file or folder of RabbitMQ; "" means WARREN_CONFIG, which may be missing too
 	Getenv func(string) (string, bool)       // os.LookupEnv, or nil for no environment
 	Env    []string                          // os.Environ(), to find misspelled variables
 	Flags  map[string][]string               // flag name without dashes -> values; only flags that were given
 	Read   func(name string) ([]byte, error) // os.ReadFile if nil
+
+	// RabbitDir is where RabbitMQ's container image has its configuration. What is there
+	// applies on top of File. It is "" outside of the image, where such a folder may belong to
+	// a RabbitMQ on the same machine.
+	RabbitDir string
 }
 
 // Load returns the effective configuration. Its error is one line that says which file
@@ -37,15 +42,16 @@ func Load(src Sources) (*Config, error) {
 	if file == "" {
 		file, _ = src.Getenv(FileEnv)
 	}
+	rabbit := newRabbitFiles(c, src)
 	if file != "" {
-		if err := c.loadFile(file, src.Read); err != nil {
+		if err := c.loadFile(file, rabbit); err != nil {
 			return nil, err
 		}
 	}
 	if err := c.chooseWhere(); err != nil {
 		return nil, err
 	}
-	if err := c.applyRabbitEnv(src.Getenv); err != nil {
+	if err := rabbit.apply(); err != nil {
 		return nil, err
 	}
 	for _, s := range Settings() {
@@ -83,7 +89,7 @@ func (c *Config) noteMisspelled(env []string) {
 	for _, variable := range env {
 		name, _, _ := strings.Cut(variable, "=")
 		short, ours := strings.CutPrefix(name, envPrefix)
-		if !ours || slices.Contains(known, short) || name == FileEnv ||
+		if !ours || slices.Contains(known, short) || name == FileEnv || name == envPrefix+"IMAGE" ||
 			strings.Contains(name, "_SERVICE_") || strings.Contains(name, "_PORT") {
 			continue
 		}
@@ -142,23 +148,24 @@ func splitEnv(s Setting, value string) []string {
 	return out
 }
 
-func (c *Config) loadFile(name string, read func(string) ([]byte, error)) error {
-	if read == nil {
-		read = os.ReadFile
+// loadFile applies a TOML file. It leaves a file or folder of RabbitMQ to rabbit.
+func (c *Config) loadFile(name string, rabbit *rabbitFiles) error {
+	if info, err := os.Stat(name); err == nil && info.IsDir() {
+		return rabbit.nameFolder(name)
 	}
-	data, err := read(name)
+	text, err := rabbit.text(name)
 	if err != nil {
-		return fmt.Errorf("the configuration file cannot be read: %w", err)
+		return err
 	}
-	if filepath.Base(name) == "rabbitmq.conf" {
-		return c.applyRabbitConf(name, string(data))
+	if filepath.Base(name) == "rabbitmq.conf" || filepath.Base(name) == "rabbitmq.config" {
+		return rabbit.nameFile(name, text)
 	}
-	if err := c.applyFile(name, string(data)); err != nil {
-		if isRabbitConf(name, string(data)) {
+	if err := c.applyFile(name, text); err != nil {
+		if isRabbitConf(name, text) || isErlang(text) {
 			*c = *base() // the file is applied first, so nothing else is lost
-			return c.applyRabbitConf(name, string(data))
+			return rabbit.nameFile(name, text)
 		}
-		if hint := rabbitFile(name, string(data)); hint != "" {
+		if hint := rabbitFile(name, text); hint != "" {
 			return fmt.Errorf("%s: %s", name, hint)
 		}
 		return err

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -8,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// rabbitLine is a setting in a file in RabbitMQ's format.
+// rabbitLine is a setting in a file in RabbitMQ's format. Without a key it is an include.
 type rabbitLine struct {
 	number     int
 	key, value string
@@ -17,43 +18,78 @@ type rabbitLine struct {
 // maxRabbitLines limits the length of a file; RabbitMQ has some 500 settings.
 const maxRabbitLines = 10_000
 
+const (
+	byteOrderMark = "\ufeff"
+	longQuote     = "'''"
+)
+
 var (
 	// rabbitKey matches words separated by dots. A dot within a word has a backslash.
 	rabbitKey     = regexp.MustCompile(`^(?:\\\.|[A-Za-z0-9_-])+(?:\.(?:\\\.|[A-Za-z0-9_-])+)*$`)
 	rabbitInclude = regexp.MustCompile(`^include[ \t]`)
 )
 
-// parseRabbitConf reads the format of rabbitmq.conf. Each line is "key = value", "#"
-// begins a comment, and a value that contains "#" is in single quotes. The error names
-// the line but not the value, which may be a password.
+// parseRabbitConf reads the format of rabbitmq.conf. Each line is "key = value" or
+// "include PATTERN", and "#" begins a comment. A value that contains "#" is in single quotes,
+// one of several lines in three of them. The error names the line but not the value, which may
+// be a password.
 func parseRabbitConf(text string) (lines []rabbitLine, err error) {
-	number := 0
-	for l := range strings.Lines(text) {
-		if number++; number > maxRabbitLines {
-			return nil, fmt.Errorf("%d: more than %d lines", number, maxRabbitLines)
-		}
-		l = strings.Trim(strings.TrimSuffix(l, "\n"), " \t\r")
+	all := strings.SplitN(strings.TrimPrefix(text, byteOrderMark), "\n", maxRabbitLines+2)
+	if len(all) > maxRabbitLines+1 {
+		return nil, fmt.Errorf("%d: more than %d lines", maxRabbitLines+1, maxRabbitLines)
+	}
+	for i := 0; i < len(all); i++ {
+		number, l := i+1, strings.Trim(all[i], " \t\r")
 		if l == "" || l[0] == '#' {
 			continue
 		}
-		if !utf8.ValidString(l) {
-			return nil, fmt.Errorf("%d: this is not UTF-8", number)
-		}
-		if rabbitInclude.MatchString(l) {
-			return nil, fmt.Errorf("%d: include is not supported; put the settings into one file", number)
-		}
 		key, value, found := strings.Cut(l, "=")
-		key = strings.TrimRight(key, " \t")
-		if !found || !rabbitKey.MatchString(key) {
-			return nil, fmt.Errorf("%d: this is not a line of the form key = value", number)
+		key, value = strings.TrimRight(key, " \t"), strings.TrimLeft(value, " \t")
+		if rabbitInclude.MatchString(l) && key != "include" {
+			key, value = "", strings.TrimLeft(l[len("include"):], " \t")
+		} else if !found || !rabbitKey.MatchString(key) {
+			return nil, fmt.Errorf("%d: this is not a line of the form key = value%s", number, encodingHint(l))
 		}
-		value, ok := rabbitValue(strings.TrimLeft(value, " \t"))
-		if !ok {
-			return nil, fmt.Errorf("%d: %s has no value, or one whose quote does not end the line", number, key)
+		var ok bool
+		if rest, long := strings.CutPrefix(value, longQuote); long {
+			var more int
+			value, more, ok = rabbitLongValue(rest, all[i+1:])
+			i += more
+		} else {
+			value, ok = rabbitValue(value)
+		}
+		switch {
+		case !ok:
+			return nil, fmt.Errorf("%d: %s has no value, or one whose quote does not end the line", number, cmp.Or(key, "include"))
+		case !utf8.ValidString(value):
+			return nil, fmt.Errorf("%d: this is not UTF-8", number)
 		}
 		lines = append(lines, rabbitLine{number, strings.ReplaceAll(key, `\.`, "\x00"), value})
 	}
 	return lines, nil
+}
+
+// encodingHint names the cause if a line looks wrong only because of its encoding.
+func encodingHint(line string) string {
+	if !utf8.ValidString(line) || strings.Contains(line, "\x00") {
+		return "; the file must be in UTF-8"
+	}
+	return ""
+}
+
+// rabbitLongValue reads from behind three quotes to the next three. more is the number of
+// following lines that it has used.
+func rabbitLongValue(line string, following []string) (value string, more int, ok bool) {
+	var text strings.Builder
+	for ; ; more++ {
+		part, after, closed := strings.Cut(strings.TrimSuffix(line, "\r"), longQuote)
+		text.WriteString(part + "\n")
+		if closed || more == len(following) {
+			after = strings.TrimSpace(after)
+			return strings.TrimSpace(text.String()), more, closed && (after == "" || after[0] == '#')
+		}
+		line = following[more]
+	}
 }
 
 func rabbitValue(text string) (value string, ok bool) {
@@ -80,7 +116,7 @@ func isRabbitConf(name, text string) bool {
 	}
 	known := rabbitSettings()
 	for _, l := range lines {
-		if k := findRabbit(known, l.key); k != nil && !k.ours {
+		if k := findRabbit(known, l.key); l.key == "" || k != nil && !k.ours {
 			return true
 		}
 	}
@@ -89,31 +125,3 @@ func isRabbitConf(name, text string) bool {
 
 // Ignored is a setting of RabbitMQ that has no effect here.
 type Ignored struct{ Place, Key, Reason string }
-
-// applyRabbitConf applies a file in RabbitMQ's format. Settings that have no meaning here
-// are added to c.Ignored.
-func (c *Config) applyRabbitConf(name, text string) error {
-	lines, err := parseRabbitConf(text)
-	if err != nil {
-		return fmt.Errorf("%s:%w", name, err)
-	}
-	r, known := newRabbitConf(c, name), rabbitSettings()
-	for _, l := range lines {
-		key := strings.ReplaceAll(l.key, "\x00", ".")
-		place := fmt.Sprintf("%s:%d", name, l.number)
-		k := findRabbit(known, l.key)
-		switch {
-		case k == nil:
-			c.Ignored = append(c.Ignored, Ignored{place, key, "warren does not know it"})
-		case k.set == nil:
-			c.Ignored = append(c.Ignored, Ignored{place, key, k.why})
-		default:
-			r.place, r.key = place+": "+key, key
-			rest := strings.ReplaceAll(strings.TrimPrefix(l.key, strings.TrimSuffix(k.key, "*")), "\x00", ".")
-			if err := k.set(r, rest, l.value); err != nil {
-				return fmt.Errorf("%s: %w", r.place, err)
-			}
-		}
-	}
-	return r.finish()
-}

@@ -9,8 +9,7 @@ import (
 func TestRabbitMQsOtherFiles(t *testing.T) {
 	const print = "'warren serve --print-config' prints a TOML file with every setting"
 	for _, x := range []struct{ name, file, text, want string }{
-		{"advanced", "advanced.config", "%% comment\n[\n {rabbit, [{tcp_listeners, [5673]}]}\n].\n", "this is RabbitMQ's advanced.config, in Erlang, which warren does not read; " + print},
-		{"environment", "rabbitmq-env.conf", "NODENAME=rabbit@host\n", "these are environment variables of RabbitMQ, which warren does not read; " + print},
+		{"environment", "rabbitmq-env.conf", "NODENAME=rabbit@host\n", "these are environment variables of RabbitMQ, which hold few settings; name the folder that has it with --config, or the file with RABBITMQ_CONF_ENV_FILE; " + print},
 		{"definitions", "d.json", `{"rabbit_version": "3.10.8", "users": []}`, "this is a definitions file of RabbitMQ, which holds no settings; name it with --definitions-file; " + print},
 	} {
 		_, err := Load(Sources{File: x.file, Read: func(string) ([]byte, error) { return []byte(x.text), nil }})
