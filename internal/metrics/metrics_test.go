@@ -79,6 +79,7 @@ func TestPages(t *testing.T) {
 		{"/metrics", `rabbitmq_queues 3
 rabbitmq_identity_info{rabbitmq_node="
 warren_dead_letters_total{reason="expired"} 1
+warren_messages_discarded_total{reason="rejected"} 0
 warren_log_sync_seconds_bucket{le="+Inf"} 
 warren_log_bytes 
 rabbitmq_message_size_bytes_sum{protocol="amqp091"} 10`, "queue="},

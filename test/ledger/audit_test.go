@@ -213,6 +213,9 @@ func (a *audit) checkEnd(q *queue) {
 	expires := limit(q.asked(slices.ContainsFunc(q.entries, func(e *entry) bool { return e.parkedHere })), "x-expires")
 	switch {
 	case a.discards(q), a.restart && !q.Durable:
+		if q.AutoDelete {
+			a.w.queueExpired = a.after.at
+		}
 	case expires >= 0 && !q.idleSince.Add(millis(expires)).After(a.after.at):
 		a.expired[q.past], a.w.queueExpired = true, a.after.at
 	default:
@@ -224,7 +227,7 @@ func (a *audit) checkEnd(q *queue) {
 
 // discards reports whether the user has told the broker to throw the messages of a queue away.
 func (a *audit) discards(q *queue) bool {
-	return q.Name == a.emptied || a.deleted != "" && q.Name == delayQueue(a.deleted)
+	return q.Name == a.emptied || a.deleted != "" && q.Name == delayQueue(a.deleted) || q.AutoDelete && q.Consumers > 0 && a.changed[q.Name]
 }
 
 // countDeliveries keeps the most deliveries that a delivery limit may have counted. When a consumer goes, it may have
@@ -401,7 +404,7 @@ func (a *audit) checkDepartures() {
 			switch {
 			case e.state == "unacked" && take(&acked, e, name):
 			case a.discards(q):
-				a.settle(e.message, dropped("discarded: purged").or(dropped("discarded: queue_deleted")), "")
+				a.settle(e.message, dropped("discarded: purged").or(dropped("discarded: queue_deleted")).or(a.departure(f, e, q)), "")
 			case e.state == "unacked" && take(&rejects, e, name):
 				a.settle(e.message, a.die(f, q, rejected), "was rejected in "+name+", and its dead letter is missing")
 			default:

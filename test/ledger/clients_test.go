@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -129,6 +130,25 @@ func (w *world) send(m *message, exchange string, mandatory bool) {
 	w.pending = append(w.pending, &publish{message: m, exchange: exchange, by: p, confirm: confirm})
 }
 
+// commit publishes messages in a transaction.
+func (w *world) commit(messages []*message, exchange string) error {
+	ch, err := w.client.Channel()
+	w.must(err)
+	defer ch.Close()
+	w.must(ch.Tx())
+	for _, m := range messages {
+		ch.Publish(exchange, m.firstKeys[0], false, false, m.publishing()) // if it fails, so does the commit
+	}
+	answer := confirmed
+	if err = ch.TxCommit(); err != nil {
+		answer = unanswered
+	}
+	for _, m := range messages {
+		w.pending = append(w.pending, &publish{message: m, exchange: exchange, answer: answer})
+	}
+	return err
+}
+
 // answers returns the publishes that have ended since the last call.
 func (w *world) answers() (ended []*publish) {
 	w.pending = slices.DeleteFunc(w.pending, func(p *publish) bool {
@@ -142,7 +162,7 @@ func (w *world) answers() (ended []*publish) {
 
 func (p *publish) outcome() answer {
 	if p.confirm == nil {
-		return unanswered
+		return cmp.Or(p.answer, unanswered)
 	}
 	select {
 	case <-p.confirm.Done():

@@ -82,7 +82,10 @@ func (w *world) bringBack(name string) {
 			continue
 		}
 		w.empty(name)
-		if q = w.now.queues[name]; w.now.queues[source].has(letter) == nil || !q.couldTake(letter.message) || q.ttl(letter.flight) == 0 {
+		if q = w.now.queues[name]; q == nil {
+			return // it has gone with its consumer
+		}
+		if w.now.queues[source].has(letter) == nil || !q.couldTake(letter.message) || q.ttl(letter.flight) == 0 {
 			continue
 		}
 		others := slices.ContainsFunc(q.entries, func(e *entry) bool { return e.headers[q.keyedBy(w.oldFormat)] != key || e.state == "dead" })

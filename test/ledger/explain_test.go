@@ -156,6 +156,9 @@ func (a *audit) arrive(f flight, q *queue) (v verdict) {
 	if len(a.fresh[at]) > 0 || a.restart && !q.keeps(f.message) {
 		v = found()
 	}
+	if a.changed[q.Name] && a.discards(q) {
+		v = v.or(dropped("discarded: queue_deleted"))
+	}
 	for _, q := range a.versions(q) {
 		if f.kind != moving && f.hops == 0 && a.hasTwin(f, q) { // a dead letter is never a duplicate
 			v = v.or(dropped("deduplicated in " + q.Name))

@@ -113,11 +113,12 @@ func (w *world) declareQueue() {
 	}
 	name, kind := pick(w.dice, names...), w.weighted(queueKinds())
 	args, durable := w.queueArguments(kind), kind != "classic" || !w.oneIn(6)
+	autoDelete := kind == "classic" && w.oneIn(10)
 	user, err := w.declareAs(name, args, func(ch *amqp.Channel) error {
-		_, err := ch.QueueDeclare(name, durable, false, false, false, arguments(args))
+		_, err := ch.QueueDeclare(name, durable, autoDelete, false, false, arguments(args))
 		return err
 	})
-	w.did(step{}, "%s declares the queue %s durable=%t %v %s", user, name, durable, args, outcome(err))
+	w.did(step{}, "%s declares the queue %s durable=%t auto-delete=%t %v %s", user, name, durable, autoDelete, args, outcome(err))
 }
 
 func (w *world) declareExchange() {
@@ -226,11 +227,19 @@ func (w *world) publish() {
 	if !w.alarm && w.oneIn(w.largeOneIn) {
 		bytes = pick(w.dice, largeBody, largeBody, blobBody)
 	}
+	var messages []*message
 	var list []string
 	for range pick(w.dice, 1, 1, 2, 3, 6) {
 		m := w.newMessage(key, bytes)
+		messages, list = append(messages, m), append(list, m.describe())
+	}
+	if !w.alarm && w.oneIn(8) {
+		err := w.commit(messages, to)
+		w.did(step{}, "commit a transaction to %q with the key %s: %s %s", to, key, strings.Join(list, " "), outcome(err))
+		return
+	}
+	for _, m := range messages {
 		w.send(m, to, mandatory)
-		list = append(list, m.describe())
 	}
 	w.did(step{}, "publish to %q with the key %s mandatory=%t: %s", to, key, mandatory, strings.Join(list, " "))
 }

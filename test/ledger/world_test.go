@@ -55,7 +55,7 @@ type world struct {
 
 	now      *census
 	unsynced []place // where messages have been, as long as a crash can bring them back there
-	// queueExpired is when a queue was last found to have expired.
+	// queueExpired is when a queue was last found to have expired, or to have lost its last consumer and gone.
 	queueExpired time.Time
 }
 
