@@ -89,6 +89,7 @@ func (w *world) did(s step, format string, args ...any) {
 	a.matchEntries()
 	a.checkPublishes()
 	a.checkDepartures()
+	a.followOrphans()
 	a.followWaiting()
 	a.markParked()
 	a.checkCopies()

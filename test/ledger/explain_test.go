@@ -114,10 +114,14 @@ func (a *audit) passes(f flight, r route) {
 }
 
 func (x *exchangeModel) remember(f flight) {
-	f.waiting, f.original = nil, nil
-	if !slices.ContainsFunc(x.passed, func(o flight) bool {
-		return o.message == f.message && o.ttl == f.ttl && o.delay == f.delay && slices.Equal(o.cycle, f.cycle) && slices.EqualFunc(o.keys, f.keys, slices.Equal)
-	}) {
+	f.waiting, f.original, f.refusers, f.hops = nil, nil, nil, 0
+	same := 0
+	for _, o := range x.passed {
+		if o.message == f.message && o.ttl == f.ttl && o.delay == f.delay && slices.Equal(o.cycle, f.cycle) && slices.EqualFunc(o.keys, f.keys, slices.Equal) {
+			same++
+		}
+	}
+	if int64(same) < limit(x.args, "x-recent-history-length") {
 		x.passed = append(x.passed, f)
 	}
 }
@@ -155,6 +159,9 @@ func (a *audit) arrive(f flight, q *queue) (v verdict) {
 	a.visited = append(a.visited, place{f, q.Name, a.after.at})
 	if len(a.fresh[at]) > 0 || a.restart && !q.keeps(f.message) {
 		v = found()
+	}
+	if f.kind == moving && !q.couldTake(f.message) { // it does not dead-letter such a copy
+		v = v.or(dropped("dropped in " + q.Name))
 	}
 	if a.changed[q.Name] && a.discards(q) {
 		v = v.or(dropped("discarded: queue_deleted"))
@@ -361,7 +368,15 @@ func (a *audit) mayRefuse(q *queue, f flight) bool {
 // even if it refuses messages when it is full.
 func (a *audit) mayDropHead(q *queue, f flight) bool {
 	asked := q.asked(f.parked)
-	return (!refuses(q.Type, asked) || a.policy && q.Type == "classic") && a.exceeds(q, asked, 0, 0)
+	return (!refuses(q.Type, asked) || q.Type == "classic" && a.lowered(q.Name)) && a.exceeds(q, asked, 0, 0)
+}
+
+// lowered reports whether a length limit of a queue is new, or lower than before.
+func (a *audit) lowered(name string) bool {
+	was, is := a.before.queues[name], a.after.queues[name]
+	return was != nil && is != nil && slices.ContainsFunc([]string{"x-max-length", "x-max-length-bytes"}, func(key string) bool {
+		return limit(is.settings, key) >= 0 && (limit(was.settings, key) < 0 || limit(is.settings, key) < limit(was.settings, key))
+	})
 }
 
 // arrivals returns how many messages a queue has taken during the step, at most.

@@ -11,7 +11,8 @@ type job struct {
 	id, action, source string
 	hasTarget          bool
 	exchange, key      string
-	only               *entry // nil: all
+	only               *entry   // nil: all
+	orphans            []*entry // it had them when its queue was deleted, and may still publish them
 	progress
 }
 
@@ -47,6 +48,20 @@ func (w *world) checkJob() {
 func (w *world) jobRuns() bool {
 	j := w.job
 	return j != nil && w.request("GET", "jobs/"+j.id, nil, &j.progress) == "" && (j.State == "running" || j.State == "counting")
+}
+
+// followOrphans follows the messages that a job has taken from a queue that is gone.
+func (a *audit) followOrphans() {
+	j := a.w.job
+	if j == nil {
+		return
+	}
+	for _, e := range j.orphans {
+		a.followJob(e, &queue{Name: j.source}, false)
+	}
+	if was := a.before.queues[j.source]; was != nil && a.changed[j.source] {
+		j.orphans = append(j.orphans, was.entries...)
+	}
 }
 
 // followJob explains an entry that a job may have moved. If the entry stays, there may be copies only if

@@ -4,11 +4,7 @@ import "github.com/warrenmq/warren/internal/core/status"
 
 // Discarded counts messages that the queue has thrown away. The virtual host has the counters, because they have to
 // outlast the queue.
-func (q *Queue) Discarded(why status.Discard, messages int) {
-	if vh, ok := q.vh.(interface{ CountDiscarded(status.Discard, int) }); ok {
-		vh.CountDiscarded(why, messages)
-	}
-}
+func (q *Queue) Discarded(why status.Discard, messages int) { q.vh.CountDiscarded(why, messages) }
 
 // discardAll counts the messages of a queue that is being deleted, in whatever state they are. Called with q.mu held.
 func (q *Queue) discardAll() {
