@@ -38,6 +38,7 @@ type place struct {
 	flight
 	queue string
 	at    time.Time
+	replayed bool // by x-recent-history, out of its memory
 }
 
 // offered is a target of an entry that waits for its targets.
@@ -401,7 +402,7 @@ func (a *audit) checkDepartures() {
 			}
 			f := e.flight
 			f.waiting = e
-			a.visited = append(a.visited, place{e.flight, name, a.after.at})
+			a.visited = append(a.visited, place{e.flight, name, a.after.at, false})
 			switch {
 			case e.state == "unacked" && take(&acked, e, name):
 			case a.discards(q):
@@ -448,6 +449,9 @@ func (a *audit) departure(f flight, e *entry, q *queue) verdict {
 	}
 	if a.crash && !e.published && a.before.at.Sub(e.since) < e.vague+syncedAfter { // the crash may have undone its arrival
 		for _, p := range a.w.unsynced {
+			if p.message == e.message && p.replayed {
+				return found()
+			}
 			if back := a.queue(p.queue); p.message == e.message && back != nil {
 				v = v.or(a.arrive(p.flight, back))
 			}

@@ -156,7 +156,7 @@ func (a *audit) arrive(f flight, q *queue) (v verdict) {
 	if a.expected[at]++; f.parked {
 		a.parked[at]++
 	}
-	a.visited = append(a.visited, place{f, q.Name, a.after.at})
+	a.visited = append(a.visited, place{f, q.Name, a.after.at, a.bound != nil})
 	if len(a.fresh[at]) > 0 || a.restart && !q.keeps(f.message) {
 		v = found()
 	}
