@@ -36,9 +36,10 @@ type spot struct {
 // place is where a message may have been.
 type place struct {
 	flight
-	queue string
-	at    time.Time
-	replayed bool // by x-recent-history, out of its memory
+	queue    string
+	at       time.Time
+	replayed bool      // by x-recent-history, out of its memory
+	deadline time.Time // of the entry that it was there, if a census has seen it
 }
 
 // offered is a target of an entry that waits for its targets.
@@ -402,7 +403,7 @@ func (a *audit) checkDepartures() {
 			}
 			f := e.flight
 			f.waiting = e
-			a.visited = append(a.visited, place{e.flight, name, a.after.at, false})
+			a.visited = append(a.visited, place{e.flight, name, a.after.at, false, e.deadline})
 			switch {
 			case e.state == "unacked" && take(&acked, e, name):
 			case a.discards(q):
@@ -453,7 +454,7 @@ func (a *audit) departure(f flight, e *entry, q *queue) verdict {
 				return found()
 			}
 			if back := a.queue(p.queue); p.message == e.message && back != nil {
-				v = v.or(a.arrive(p.flight, back))
+				v = v.or(a.arrive(p.flight, back)).or(a.leave(p.flight, back, !p.deadline.IsZero() && !p.deadline.After(a.after.at)))
 			}
 		}
 	}

@@ -258,6 +258,9 @@ func (w *world) entryOf(q *queue, b *browsed) *entry {
 	if ttl, err := strconv.ParseInt(b.Properties.Expiration, 10, 64); err == nil {
 		e.ttl = ttl
 	}
+	if len(h.Deaths) > 0 && len(h.CC) > 0 {
+		e.keys = append(e.keys, []string{b.Key}) // after x-dead-letter-routing-key, CC is still there but routes nothing
+	}
 	rejected := false
 	for _, d := range h.Deaths {
 		e.life += fmt.Sprintf(" %s/%s/%d", d.Queue, d.Reason, d.Count)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"testing/synctest"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -127,6 +128,9 @@ func (w *world) send(m *message, exchange string, mandatory bool) {
 	if err != nil {
 		confirm = nil // the broker has closed the channel because of the message before
 	}
+	if w.oldFormat && m.delay > 0 {
+		synctest.Wait() // the broker may close the channel; see commit
+	}
 	w.pending = append(w.pending, &publish{message: m, exchange: exchange, by: p, confirm: confirm})
 }
 
@@ -138,6 +142,7 @@ func (w *world) commit(messages []*message, exchange string) error {
 	w.must(ch.Tx())
 	for _, m := range messages {
 		ch.Publish(exchange, m.firstKeys[0], false, false, m.publishing()) // if it fails, so does the commit
+		synctest.Wait()                                                    // or the client might send a frame after it has confirmed the channel's end
 	}
 	answer := confirmed
 	if err = ch.TxCommit(); err != nil {

@@ -3,6 +3,7 @@ package ledger
 import (
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/warrenmq/warren/internal/core/exchange"
 )
@@ -156,7 +157,7 @@ func (a *audit) arrive(f flight, q *queue) (v verdict) {
 	if a.expected[at]++; f.parked {
 		a.parked[at]++
 	}
-	a.visited = append(a.visited, place{f, q.Name, a.after.at, a.bound != nil})
+	a.visited = append(a.visited, place{f, q.Name, a.after.at, a.bound != nil, time.Time{}})
 	if len(a.fresh[at]) > 0 || a.restart && !q.keeps(f.message) {
 		v = found()
 	}
