@@ -62,7 +62,14 @@ func (w *Worker) offerMoved(q *Queue, it *Publish, place int, value *queue.Value
 	c := q.config
 	neverFits := c.MaxLength == 0 || c.MaxLengthBytes >= 0 && int64(it.BodyBytes) > c.MaxLengthBytes
 	if back == nil && q.m.WouldDrop(it.BodyBytes) && (neverFits || !it.Move.DropHead) {
-		w.decline(q, it, place) // it would push out other messages, perhaps the copies before it
+		// It would push out other messages, perhaps the copies before it. A queue that is only full refuses it, so
+		// that the original stays even if other queues take it. One that will never have room must not hold those up.
+		if neverFits {
+			w.decline(q, it, place)
+			q.m.CountDropped()
+		} else {
+			w.RefusePublish(q, it, place)
+		}
 		return
 	}
 	before, dropped, delivered := it.fate, q.m.Totals().Dropped, len(w.out.Deliveries)
