@@ -45,7 +45,9 @@ func New() http.Handler {
 	if err != nil {
 		panic("ui: " + err.Error()) // embedded files can always be read
 	}
-	served["/"] = served["/ui/index.html"]
+	index := served["/ui/index.html"] // with relative links, it also works below a path prefix
+	index.content = bytes.ReplaceAll(index.content, []byte(`"/ui/`), []byte(`"ui/`))
+	served["/"] = index
 	return handler(served)
 }
 

@@ -51,6 +51,9 @@ func TestEverythingIsServed(t *testing.T) {
 			}
 		}
 		for _, m := range named.FindAllStringSubmatch(string(f.content), -1) {
+			if name == "/" {
+				m[1] = "/" + m[1] // it has to be relative, because of path prefixes
+			}
 			if _, ok := served[m[1]]; !ok && !strings.HasPrefix(m[1], "/api/") {
 				t.Errorf("%s refers to %s, which is not there", name, m[1])
 			}

@@ -112,7 +112,7 @@ export const navigation = [
       ['policies', 'Policies'],
       ['definitions', 'Definitions', administers],
       ['nodes', 'Node', monitors],
-      ['log', 'Log', (user) => monitors(user) && !user.remote],
+      ['log', 'Log', (user) => administers(user) && !user.remote],
     ],
   ],
 ];

@@ -1,5 +1,8 @@
 // Requests to the management HTTP API.
 
+/** The path below which the broker serves the page and the API, '' if there is none. */
+export const root = new URL('../..', import.meta.url).pathname.slice(0, -1);
+
 /** A request that did not succeed. status 0: there was no answer. */
 export class Failure extends Error {
   /** @param {number} status @param {string} code @param {string} reason */
@@ -52,7 +55,7 @@ export async function call(method, url, body, parse = JSON.parse) {
   /** @type {Record<string, string>} */
   const headers = { 'X-Requested-With': 'warren' };
   if (body !== undefined) headers['Content-Type'] = 'application/json';
-  const send = () => fetch(url, { method, headers, body: body === undefined ? null : encode(body) });
+  const send = () => fetch(root + url, { method, headers, body: body === undefined ? null : encode(body) });
   let answer;
   try {
     // A browser breaks off all requests when the network changes. Those that only ask can be sent again.

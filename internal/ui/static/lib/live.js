@@ -1,5 +1,7 @@
 // Learns from the broker's stream of events that something has changed, between two looks at it.
 
+import { root } from './api.js';
+
 const kinds = 'queue,exchange,binding,connection,consumer,vhost,user,permission,topic,policy,parameter,alarm,job';
 
 /**
@@ -21,7 +23,7 @@ export class Live {
     this.wanted = wanted;
     const now = wanted && document.visibilityState === 'visible';
     if (now && !this.source) {
-      this.source = new EventSource(`/api/events/stream?events=${kinds}`);
+      this.source = new EventSource(`${root}/api/events/stream?events=${kinds}`);
       this.source.onmessage = this.changed;
     } else if (!now) {
       this.source?.close();

@@ -1,5 +1,5 @@
 import { link } from '../lib/address.js';
-import { get, path } from '../lib/api.js';
+import { get, path, root } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { number } from '../lib/format.js';
 import { t } from '../lib/language.js';
@@ -93,7 +93,7 @@ function exportLink(c, data, filter, title, size = 'small') {
       'a',
       {
         class: `button ${size}`,
-        href: `${path('queues', vhost, name, 'dead-letters', 'export')}?${new URLSearchParams(filter)}`,
+        href: `${root}${path('queues', vhost, name, 'dead-letters', 'export')}?${new URLSearchParams(filter)}`,
         download: `${name}.ndjson`,
       },
       title,

@@ -1,4 +1,4 @@
-import { call, path, Verbatim } from '../lib/api.js';
+import { call, path, root, Verbatim } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { number } from '../lib/format.js';
 import { t } from '../lib/language.js';
@@ -29,7 +29,11 @@ export const definitions = {
         h(
           'li',
           null,
-          h('a', { class: 'button main', href: '/api/definitions', download: 'definitions.json' }, t('Everything')),
+          h(
+            'a',
+            { class: 'button main', href: `${root}/api/definitions`, download: 'definitions.json' },
+            t('Everything'),
+          ),
         ),
         c.cluster.vhosts.map((v) =>
           h(
@@ -39,7 +43,7 @@ export const definitions = {
               'a',
               {
                 class: 'button',
-                href: path('definitions', v),
+                href: root + path('definitions', v),
                 download: `definitions-${v === '/' ? 'default' : v}.json`,
               },
               t('Only {vhost}', { vhost: v }),

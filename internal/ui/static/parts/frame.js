@@ -1,5 +1,6 @@
 // What stands around every page: navigation, alarms, who is logged in, language and theme.
 
+import { root } from '../lib/api.js';
 import { link } from '../lib/address.js';
 import { h } from '../lib/dom.js';
 import { bytes } from '../lib/format.js';
@@ -29,7 +30,7 @@ export function frame(user, cluster, section, redraw, signOut, content, giveBack
       h(
         'a',
         { class: 'brand', href: '#/' },
-        h('img', { src: '/ui/icon.svg', alt: '', width: 28, height: 28 }),
+        h('img', { src: `${root}/ui/icon.svg`, alt: '', width: 28, height: 28 }),
         'WarrenMQ',
       ),
       h(

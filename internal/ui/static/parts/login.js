@@ -1,6 +1,6 @@
 // The login form. The broker answers with a cookie, so the page keeps no password.
 
-import { call } from '../lib/api.js';
+import { call, root } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { t } from '../lib/language.js';
 
@@ -34,7 +34,7 @@ export function loginForm(signedIn, provider, refusal) {
     h(
       'form',
       { onsubmit: submit },
-      h('h1', null, h('img', { src: '/ui/icon.svg', alt: '', width: 36, height: 36 }), 'WarrenMQ'),
+      h('h1', null, h('img', { src: `${root}/ui/icon.svg`, alt: '', width: 36, height: 36 }), 'WarrenMQ'),
       refusal && h('p', { class: 'banner bad', role: 'alert' }, refused(refusal)),
       h(
         'label',
@@ -61,7 +61,7 @@ export function loginForm(signedIn, provider, refusal) {
         h(
           'a',
           {
-            href: `${provider}?secure=${location.protocol === 'https:'}`,
+            href: `${root}${provider}?secure=${location.protocol === 'https:'}`,
             onclick: () => sessionStorage.setItem(returnTo, location.hash),
           },
           t('Log in with single sign-on'),
