@@ -11,7 +11,6 @@ import (
 
 	"github.com/warrenmq/warren/internal/amqpserver"
 	"github.com/warrenmq/warren/internal/auth"
-	"github.com/warrenmq/warren/internal/certificate"
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/definitions"
 	"github.com/warrenmq/warren/internal/descriptors"
@@ -37,9 +36,10 @@ type Broker struct {
 	// defaultQueueType is Config.DefaultQueueType.
 	defaultQueueType string
 	tls              TLS
-	// certificates holds the files of tls, and is nil without TLS. unwatch stops the goroutine that
+	mechanisms       []string // Config.Mechanisms
+	// certificates hold the files of all listeners with TLS. unwatch stops the goroutine that
 	// checks them for changes; watching is closed when it has returned.
-	certificates *certificate.Keeper
+	certificates certificates
 	unwatch      context.CancelFunc
 	watching     chan struct{}
 
@@ -58,7 +58,7 @@ func Open(c Config) (*Broker, error) {
 	if err := c.checkUsers(); err != nil {
 		return nil, err
 	}
-	certificates, err := c.TLS.open()
+	certificates, err := c.openCertificates()
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func Open(c Config) (*Broker, error) {
 	if c.Clock != nil {
 		ec.Clock = c.Clock
 	}
-	b := &Broker{done: make(chan struct{}), failed: make(chan struct{}), logger: c.Logger, logTail: tail, defaultQueueType: c.DefaultQueueType, tls: c.TLS, certificates: certificates}
+	b := &Broker{done: make(chan struct{}), failed: make(chan struct{}), logger: c.Logger, logTail: tail, defaultQueueType: c.DefaultQueueType, tls: c.TLS, mechanisms: c.Mechanisms, certificates: certificates}
 	if b.logger == nil {
 		b.logger = slog.New(slog.DiscardHandler)
 	}

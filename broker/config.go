@@ -36,6 +36,9 @@ type Config struct {
 	// LoopbackUsers are the names of users who can log in from loopback addresses only. Nil means
 	// guest; an empty slice that is not nil restricts nobody.
 	LoopbackUsers []string
+	// Mechanisms are the ways in which clients of Serve and ServeTLS may log in: "PLAIN",
+	// "AMQPLAIN" (both with a password) and "EXTERNAL" (with a certificate). Empty means all.
+	Mechanisms []string
 	// AuthBackends are asked in order when a user logs in, until one of them accepts the user.
 	// Empty means that only the broker's own users can log in. AuthHTTP configures the backend
 	// "http", and AuthOAuth2 the backend "oauth2".
@@ -122,6 +125,12 @@ type Config struct {
 	ProxyProtocol bool
 	// TLS configures ServeTLS and ServeManagementTLS.
 	TLS TLS
+	// ManagementTLS, unless it is the zero value, configures ServeManagementTLS instead of TLS.
+	// MetricsTLS configures ServeMetricsTLS. In both, ClientCertificates is about HTTP clients, and
+	// a certificate only lets a client connect: it logs in nobody.
+	ManagementTLS, MetricsTLS TLS
+	// HTTPRules restrict the management API.
+	HTTPRules HTTPRules
 
 	// Logger receives the broker's log output; nil discards it.
 	Logger *slog.Logger
@@ -167,6 +176,9 @@ type User struct {
 	// "policymaker" and "management" mean the same as in RabbitMQ. Nil means administrator, or
 	// management if VHosts is set. An empty slice that is not nil means no access.
 	Tags []string
+	// UnlessDefinitions keeps the user from being created if there is a DefinitionsFile, like
+	// RabbitMQ's default user. If an earlier start has created the user, it stays.
+	UnlessDefinitions bool
 }
 
 // Permissions are regular expressions that match the names of the queues and exchanges which a user
@@ -269,7 +281,7 @@ func (c Config) withDefaults() (Config, error) {
 			return c, fmt.Errorf("broker: the name of virtual host %d is longer than 255 bytes", i+1)
 		}
 	}
-	return c, nil
+	return c, c.checkRules()
 }
 
 // disk configures the engine's data directory. It returns nil without a Dir.

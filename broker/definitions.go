@@ -143,7 +143,7 @@ func (c *Config) configured(last engine.LastConfigured) (entries []catalog.Entry
 		entries = append(entries, catalog.VHost{DefaultQueueType: c.DefaultQueueType}.Entry(v))
 	}
 	for _, u := range c.Users {
-		if _, before := last(catalog.Key{Kind: catalog.Users, Name: u.Name}); c.guestOnly && c.DefinitionsFile != "" && !before {
+		if _, before := last(catalog.Key{Kind: catalog.Users, Name: u.Name}); (c.guestOnly || u.UnlessDefinitions) && c.DefinitionsFile != "" && !before {
 			continue // the file has the users; see Broker.loadDefinitions
 		}
 		of, _ := u.entries(last)

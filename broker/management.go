@@ -42,7 +42,7 @@ const (
 // httpListener is the address and the protocol of an HTTP server.
 type httpListener struct {
 	addr     net.Addr
-	protocol string // http, https or http/prometheus
+	protocol string // http or https, alone or before /prometheus
 }
 
 // management is the HTTP side of a broker.
@@ -90,7 +90,7 @@ func newManagement(b *Broker, c *Config, users *auth.Users, provider httpapi.Pro
 		Definitions:     mgmt.Definitions{Source: b.engine, Edit: b.edit},
 		CloseConnection: b.server.CloseConnection, Maintenance: b.server, Limits: b.engine, Process: c.process, Sync: b.engine.Sync, EffectiveConfig: c.EffectiveConfig,
 		Users: users, Certified: b.certified, Provider: provider, Listeners: b.listeners, Certificates: b.certificateStatus, Now: clock.Now, Logger: c.Logger, Identity: c.identity(), NodeName: nodeName(), DefaultQueueType: c.DefaultQueueType,
-		MaxMessageBytes: c.MaxMessageBytes, MaxConnections: c.MaxConnections, Hosts: c.ManagementHosts,
+		MaxMessageBytes: c.MaxMessageBytes, MaxConnections: c.MaxConnections, Hosts: c.ManagementHosts, Rules: httpapi.Rules(c.HTTPRules),
 		DescriptorsLow: b.budget.Low, DescriptorLimit: b.budget.Limit, Cluster: c.cluster, Shovels: b.shovels,
 	})
 	var jobs *desk.Jobs
@@ -156,7 +156,7 @@ func (b *Broker) metricsOnly(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "only metrics are here: "+strings.Join(metrics.Paths(), ", "), http.StatusNotFound)
 		return
 	}
-	b.management.api.ServeHTTP(w, r)
+	b.management.api.ServeMetrics(w, r)
 }
 
 func (b *Broker) serveHTTP(l net.Listener, handler http.Handler, protocol string, config *tls.Config) error {
@@ -223,7 +223,7 @@ func (b *Broker) listeners() []status.Listener {
 	b.management.mu.Lock()
 	defer b.management.mu.Unlock()
 	for _, s := range b.management.servers {
-		add(s.protocol, s.addr, s.protocol == "https")
+		add(s.protocol, s.addr, strings.HasPrefix(s.protocol, "https"))
 	}
 	return all
 }

@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/warrenmq/warren/internal/amqpserver"
@@ -38,6 +41,21 @@ type TLS struct {
 	// with it (SASL EXTERNAL): "distinguished_name", "common_name" or "subject_alternative_name"
 	// (the first DNS name). Empty means distinguished_name.
 	LoginFrom string
+	// LoginSANType and LoginSANIndex choose another alternative name than the first DNS name. The
+	// type is "dns", "email" or "uri"; the index counts names of that type from 0.
+	LoginSANType  string
+	LoginSANIndex int
+	// MaxVersion is the newest TLS version to accept. 0 means TLS 1.3.
+	MaxVersion uint16
+	// Ciphers names the cipher suites of TLS 1.2 to accept, separated by spaces, such as
+	// TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384. Empty means those that Go considers safe. The suites
+	// of TLS 1.3 cannot be chosen.
+	Ciphers string
+	// MaxChain is how many certificates a client's chain may have below its root: 1 admits no
+	// intermediate authority. 0 means no limit.
+	MaxChain int
+	// NoResumption makes every connection do a full handshake.
+	NoResumption bool
 }
 
 // ClientCertificates says whether clients have to present a certificate.
@@ -60,6 +78,70 @@ const (
 // ErrNoTLS is returned by methods that need Config.TLS when it is not set.
 var ErrNoTLS = errors.New("broker: Config.TLS has no certificate")
 
+// certificates has the files of Config.TLS, ManagementTLS and MetricsTLS.
+type certificates struct{ amqp, management, metrics secured }
+
+// secured is what a kind of listeners needs for TLS. Without TLS, the Keeper is nil.
+type secured struct {
+	*certificate.Keeper
+	clients ClientCertificates
+}
+
+func (c *Config) openCertificates() (all certificates, err error) {
+	for _, x := range []struct {
+		settings *TLS
+		opened   *secured
+	}{{&c.TLS, &all.amqp}, {&c.ManagementTLS, &all.management}, {&c.MetricsTLS, &all.metrics}} {
+		if x.opened.Keeper, err = x.settings.open(); err != nil {
+			return all, err
+		}
+		x.opened.clients = x.settings.ClientCertificates
+	}
+	if all.management.Keeper == nil {
+		all.management = secured{all.amqp.Keeper, c.TLS.ManagementClientCertificates}
+	}
+	return all, nil
+}
+
+// keepers returns each Keeper once.
+func (c *certificates) keepers() []*certificate.Keeper {
+	all := slices.Compact([]*certificate.Keeper{c.amqp.Keeper, c.management.Keeper, c.metrics.Keeper})
+	return slices.DeleteFunc(all, func(k *certificate.Keeper) bool { return k == nil })
+}
+
+// soonest returns the Keeper whose certificate expires first, nil without TLS.
+func (c *certificates) soonest() *certificate.Keeper {
+	all := c.keepers()
+	if len(all) == 0 {
+		return nil
+	}
+	return slices.MinFunc(all, func(a, b *certificate.Keeper) int { return a.Expires().Compare(b.Expires()) })
+}
+
+func (s secured) config() *tls.Config { return s.Config(s.clients.auth()) }
+
+func (t *TLS) login() certificate.Login {
+	return certificate.Login{From: certificate.LoginFrom(t.LoginFrom), Kind: t.LoginSANType, Index: t.LoginSANIndex}
+}
+
+func (t *TLS) rules() (*certificate.Rules, error) {
+	if t.MaxVersion != 0 && (t.MaxVersion < t.MinVersion || t.MaxVersion > tls.VersionTLS13) {
+		return nil, errors.New("broker: TLS.MaxVersion has to be from MinVersion to tls.VersionTLS13")
+	}
+	if t.MaxChain < 0 {
+		return nil, errors.New("broker: TLS.MaxChain has to be 0 (no limit) or more")
+	}
+	r := &certificate.Rules{MaxVersion: t.MaxVersion, MaxChain: t.MaxChain, NoResumption: t.NoResumption}
+	for name := range strings.FieldsSeq(t.Ciphers) {
+		s := certificate.Suite(name)
+		if s == nil || !certificate.InTLS12(s) {
+			return nil, fmt.Errorf("broker: TLS.Ciphers: %.60q is not a safe cipher suite of TLS 1.2", name)
+		}
+		r.Suites = append(r.Suites, s.ID)
+	}
+	return r, nil
+}
+
 func (t *TLS) open() (*certificate.Keeper, error) {
 	if *t == (TLS{}) {
 		return nil, nil
@@ -74,7 +156,7 @@ func (t *TLS) open() (*certificate.Keeper, error) {
 	case t.MinVersion != tls.VersionTLS12 && t.MinVersion != tls.VersionTLS13:
 		return nil, errors.New("broker: TLS.MinVersion has to be tls.VersionTLS12 or tls.VersionTLS13")
 	}
-	if err := certificate.LoginFrom(t.LoginFrom).Check(); err != nil {
+	if err := t.login().Check(); err != nil {
 		return nil, fmt.Errorf("broker: TLS.LoginFrom: %w", err)
 	}
 	for _, c := range []ClientCertificates{t.ClientCertificates, t.ManagementClientCertificates} {
@@ -88,8 +170,12 @@ func (t *TLS) open() (*certificate.Keeper, error) {
 			return nil, fmt.Errorf("broker: clients' certificates can be %q, %q or %q, not %q", ClientNone, ClientOptional, ClientRequired, c)
 		}
 	}
+	rules, err := t.rules()
+	if err != nil {
+		return nil, err
+	}
 	k, err := certificate.Open(certificate.Files{
-		Certificate: t.CertificateFile, Key: t.KeyFile, ClientCA: t.ClientCAFile, MinVersion: t.MinVersion})
+		Certificate: t.CertificateFile, Key: t.KeyFile, ClientCA: t.ClientCAFile, MinVersion: t.MinVersion, Rules: rules})
 	if err != nil {
 		return nil, fmt.Errorf("broker: TLS: %w", err)
 	}
@@ -110,22 +196,26 @@ func (c ClientCertificates) auth() tls.ClientAuthType {
 // seconds after they have changed. After an error, the previous certificates stay in use. Without
 // Config.TLS the error is ErrNoTLS.
 func (b *Broker) ReloadCertificates() error {
-	if b.certificates == nil {
+	all := b.certificates.keepers()
+	if len(all) == 0 {
 		return ErrNoTLS
 	}
-	changed, err := b.certificates.Reload()
-	if err != nil {
-		return fmt.Errorf("broker: TLS: %w", err)
+	var errs []error
+	for _, k := range all {
+		changed, err := k.Reload()
+		if err != nil {
+			errs = append(errs, fmt.Errorf("broker: TLS: %w", err))
+		}
+		if changed {
+			b.logger.Info("certificates loaded", "file", k.Files().Certificate, "expires", k.Expires())
+		}
 	}
-	if changed {
-		b.logger.Info("certificates loaded", "file", b.certificates.Files().Certificate, "expires", b.certificates.Expires())
-	}
-	return nil
+	return errors.Join(errs...)
 }
 
 func (b *Broker) startWatching() {
 	b.watching = make(chan struct{})
-	if b.certificates == nil {
+	if b.certificates.soonest() == nil {
 		close(b.watching)
 		b.unwatch = func() {}
 		return
@@ -154,13 +244,14 @@ func (b *Broker) watchCertificates(ctx context.Context) {
 	said := time.Time{}
 	failed, times := "", 0
 	for {
-		if left := time.Until(b.certificates.Expires()); left < expiresSoon && time.Since(said) >= 24*time.Hour {
+		k := b.certificates.soonest()
+		if left := time.Until(k.Expires()); left < expiresSoon && time.Since(said) >= 24*time.Hour {
 			said = time.Now()
 			level, text := slog.LevelWarn, "the certificate expires soon"
 			if left <= 0 {
 				level, text = slog.LevelError, "the certificate has expired: clients refuse it"
 			}
-			b.logger.Log(ctx, level, text, "file", b.certificates.Files().Certificate, "expires", b.certificates.Expires())
+			b.logger.Log(ctx, level, text, "file", k.Files().Certificate, "expires", k.Expires())
 		}
 		select {
 		case <-ctx.Done():
@@ -185,9 +276,9 @@ func (b *Broker) watchCertificates(ctx context.Context) {
 
 // transport says how AMQP connections of a listener begin. config is nil without TLS.
 func (b *Broker) transport(config *tls.Config) amqpserver.Transport {
-	t := amqpserver.Transport{Proxy: b.proxy, TLS: config}
+	t := amqpserver.Transport{Proxy: b.proxy, TLS: config, Mechanisms: b.mechanisms}
 	if config != nil && b.tls.ClientCertificates != ClientNone {
-		t.Login = certificate.LoginFrom(b.tls.LoginFrom)
+		t.Login, t.LoginKind, t.LoginIndex = certificate.LoginFrom(b.tls.LoginFrom), b.tls.LoginSANType, b.tls.LoginSANIndex
 	}
 	return t
 }
@@ -198,7 +289,11 @@ func (b *Broker) certified(s *tls.ConnectionState) auth.External {
 	if b.tls.ManagementClientCertificates == ClientNone || b.tls.LoginFrom == "" || len(s.VerifiedChains) == 0 {
 		return auth.External{}
 	}
-	name, err := certificate.LoginFrom(b.tls.LoginFrom).Name(s.PeerCertificates[0])
+	// Listeners with settings of their own trust other authorities, which do not vouch for users.
+	if b.certificates.management.Keeper != b.certificates.amqp.Keeper || b.certificates.metrics.Keeper != nil {
+		return auth.External{}
+	}
+	name, err := b.tls.login().Name(s.PeerCertificates[0])
 	if err != nil {
 		return auth.External{Offered: true, Reason: err.Error()}
 	}
@@ -225,30 +320,42 @@ func (b *Broker) warnOfExposure(a net.Addr, hasTLS bool) {
 // ServeTLS is like Serve, for clients that use TLS (amqps://). It presents the certificate of
 // Config.TLS; without one it closes l and returns ErrNoTLS.
 func (b *Broker) ServeTLS(l net.Listener) error {
-	if b.certificates == nil {
+	if b.certificates.amqp.Keeper == nil {
 		l.Close()
 		return ErrNoTLS
 	}
-	return b.serve(l, b.certificates.Config(b.tls.ClientCertificates.auth()))
+	return b.serve(l, b.certificates.amqp.config())
 }
 
 // ServeManagementTLS is like ServeManagement, with TLS (https://). Without a certificate in
-// Config.TLS it closes l and returns ErrNoTLS.
+// Config.ManagementTLS or Config.TLS it closes l and returns ErrNoTLS.
 func (b *Broker) ServeManagementTLS(l net.Listener) error {
-	if b.certificates == nil {
+	if b.certificates.management.Keeper == nil {
 		l.Close()
 		return ErrNoTLS
 	}
-	return b.serveHTTP(l, b.ManagementHandler(), "https", b.certificates.Config(b.tls.ManagementClientCertificates.auth()))
+	return b.serveHTTP(l, b.ManagementHandler(), "https", b.certificates.management.config())
 }
 
-// certificateStatus describes the certificates for the management API.
+// ServeMetricsTLS is like ServeMetrics, with TLS. Without a certificate in Config.MetricsTLS it
+// closes l and returns ErrNoTLS.
+func (b *Broker) ServeMetricsTLS(l net.Listener) error {
+	if b.certificates.metrics.Keeper == nil {
+		l.Close()
+		return ErrNoTLS
+	}
+	return b.serveHTTP(l, http.HandlerFunc(b.metricsOnly), "https/prometheus", b.certificates.metrics.config())
+}
+
+// certificateStatus describes the certificates for the management API: of several sets, the one
+// that expires first.
 func (b *Broker) certificateStatus() *status.Certificates {
-	if b.certificates == nil {
+	k := b.certificates.soonest()
+	if k == nil {
 		return nil
 	}
-	files := b.certificates.Files()
-	server, ca := b.certificates.Validity()
+	files := k.Files()
+	server, ca := k.Validity()
 	return &status.Certificates{
 		File: files.Certificate, CAFile: files.ClientCA, Server: validities(server), CA: validities(ca)}
 }

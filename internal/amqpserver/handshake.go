@@ -6,6 +6,8 @@ import (
 	"net"
 	"os"
 	"runtime"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/warrenmq/warren/internal/amqp"
@@ -27,13 +29,9 @@ func (c *conn) handshake() bool {
 	if !c.protocolHeader() {
 		return false
 	}
-	mechanisms := auth.Mechanisms
-	if c.external().Offered {
-		mechanisms = auth.MechanismsWithTLS
-	}
 	c.writeNow(0, &wire.ConnectionStart{
 		VersionMajor: 0, VersionMinor: 9, ServerProperties: serverProperties(c.srv.cfg.Identity, c.srv.cfg.Engine.Catalog().ClusterName()),
-		Mechanisms: mechanisms, Locales: "en_US",
+		Mechanisms: strings.Join(c.mechanisms(), " "), Locales: "en_US",
 	})
 	startOk, ok := expect[*wire.ConnectionStartOk](c)
 	if !ok {
@@ -121,8 +119,26 @@ func capabilitiesOf(props amqp.Table) (caps capabilities) {
 	return caps
 }
 
+// mechanisms returns those that this client may log in with.
+func (c *conn) mechanisms() []string {
+	all := auth.Mechanisms
+	if c.external().Offered {
+		all = auth.MechanismsWithTLS
+	}
+	return slices.DeleteFunc(strings.Fields(all), func(m string) bool {
+		return len(c.transport.Mechanisms) > 0 && !slices.Contains(c.transport.Mechanisms, m)
+	})
+}
+
+func (c *conn) authenticate(m *wire.ConnectionStartOk) (auth.Identity, *auth.Failure) {
+	if !slices.Contains(c.mechanisms(), m.Mechanism) {
+		return auth.Identity{}, auth.NoSuchMechanism(m.Mechanism)
+	}
+	return c.srv.cfg.Users.Authenticate(m.Mechanism, []byte(m.Response), c.client())
+}
+
 func (c *conn) login(m *wire.ConnectionStartOk) (who auth.Identity, ok bool) {
-	who, f := c.srv.cfg.Users.Authenticate(m.Mechanism, []byte(m.Response), c.client())
+	who, f := c.authenticate(m)
 	if f == nil {
 		return who, true
 	}

@@ -24,6 +24,11 @@ type Transport struct {
 	// Login says which part of a client's certificate names the user that it logs in as.
 	// If it is empty, clients cannot log in with a certificate.
 	Login certificate.LoginFrom
+	// LoginKind and LoginIndex choose among alternative names; see certificate.Login.
+	LoginKind  string
+	LoginIndex int
+	// Mechanisms are the only ones that clients may log in with. Empty means all.
+	Mechanisms []string
 }
 
 // introduce reads who the client is, if the listener is behind a load balancer. It
@@ -54,12 +59,17 @@ func (c *conn) secure() bool {
 	if !ok {
 		return true
 	}
-	below := secured.NetConn().(*handshakeSocket)
-	below.turns, below.deadline = c.srv.handshakes, time.Now().Add(c.srv.cfg.HandshakeTimeout)
-	c.socket.SetDeadline(below.deadline)
+	deadline := time.Now().Add(c.srv.cfg.HandshakeTimeout)
+	below, ours := secured.NetConn().(*handshakeSocket) // not if the program's own listener does TLS
+	if ours {
+		below.turns, below.deadline = c.srv.handshakes, deadline
+	}
+	c.socket.SetDeadline(deadline)
 	err := secured.Handshake()
-	below.release()
-	below.done = true
+	if ours {
+		below.release()
+		below.done = true
+	}
 	if err != nil {
 		if errors.As(err, new(tls.RecordHeaderError)) {
 			c.socket.Write([]byte(unexpectedMessage)) // Go sends no alert in this case; with one, the client may be able to tell its user
@@ -117,7 +127,7 @@ func (c *conn) external() auth.External {
 	if cert == nil {
 		return auth.External{Offered: true, Reason: "connection peer presented no TLS (x.509) certificate"}
 	}
-	name, err := c.transport.Login.Name(cert)
+	name, err := certificate.Login{From: c.transport.Login, Kind: c.transport.LoginKind, Index: c.transport.LoginIndex}.Name(cert)
 	if err != nil {
 		return auth.External{Offered: true, Reason: err.Error()}
 	}

@@ -72,7 +72,7 @@ func (u *Users) Authenticate(mechanism string, response []byte, from From) (Iden
 	case "AMQPLAIN":
 		name, password, f = parseAMQPlain(response)
 	default:
-		f = &Failure{Err: amqp.ConnectionError(amqp.CommandInvalid, "unknown authentication mechanism '%s'", mechanism)}
+		f = NoSuchMechanism(mechanism)
 	}
 	if f != nil {
 		return Identity{}, f
@@ -84,6 +84,11 @@ func (u *Users) Authenticate(mechanism string, response []byte, from From) (Iden
 		return Identity{}, f
 	}
 	return who, nil
+}
+
+// NoSuchMechanism is the failure of a client that has chosen a mechanism which was not offered.
+func NoSuchMechanism(mechanism string) *Failure {
+	return &Failure{Err: amqp.ConnectionError(amqp.CommandInvalid, "unknown authentication mechanism '%s'", mechanism)}
 }
 
 func refused(mechanism, name, reason string) *Failure {

@@ -24,6 +24,7 @@ type Files struct {
 	Key         string // the key of the first certificate
 	ClientCA    string // authorities whose client certificates are trusted; "" for none
 	MinVersion  uint16 // tls.VersionTLS12 or tls.VersionTLS13
+	Rules       *Rules // for Config; nil: none
 }
 
 // Keeper holds the contents of the files when they were last read successfully.
@@ -176,13 +177,17 @@ func parseCertificates(text []byte) (all []*x509.Certificate, err error) {
 // read last. If clients is not tls.NoClientCert, there must be a file of authorities.
 func (k *Keeper) Config(clients tls.ClientAuthType) *tls.Config {
 	make := func(c *content) *tls.Config {
-		return &tls.Config{
+		config := &tls.Config{
 			MinVersion: k.files.MinVersion, Certificates: []tls.Certificate{c.pair},
 			ClientAuth: clients, ClientCAs: c.clientCAs,
 			// A broker writes a lot at a time. Small first records would only help
 			// browsers.
 			DynamicRecordSizingDisabled: true,
 		}
+		if k.files.Rules != nil {
+			k.files.Rules.Apply(config)
+		}
+		return config
 	}
 	type made struct {
 		of     *content

@@ -51,6 +51,57 @@ func (f LoginFrom) Name(c *x509.Certificate) (string, error) {
 	return name, nil
 }
 
+// Login says which user a certificate names.
+type Login struct {
+	From LoginFrom
+	// Kind and Index choose among the alternative names, for FromDNSName: "dns" (or ""), "email"
+	// or "uri", and which of that kind, from 0.
+	Kind  string
+	Index int
+}
+
+// alternativeTags returns the tag of each kind of alternative name (RFC 5280, 4.2.1.6).
+func alternativeTags() map[string]int { return map[string]int{"": 2, "dns": 2, "email": 1, "uri": 6} }
+
+// Check returns an error if a field has none of its values.
+func (l Login) Check() error {
+	if _, ok := alternativeTags()[l.Kind]; !ok || l.Index < 0 {
+		return fmt.Errorf("there is no alternative name of the type %q (dns, email or uri) with the index %d (0 or more)", l.Kind, l.Index)
+	}
+	return l.From.Check()
+}
+
+// Name returns the name of the user for a verified certificate.
+func (l Login) Name(c *x509.Certificate) (string, error) {
+	if l.From != FromDNSName {
+		return l.From.Name(c)
+	}
+	if names := alternativeNames(c, alternativeTags()[l.Kind]); l.Index < len(names) && names[l.Index] != "" {
+		return names[l.Index], nil
+	}
+	return "", ErrNoName
+}
+
+// alternativeNames returns the names as they are written. Package x509 would normalize URIs, so
+// that two certificates with different names could be the same user.
+func alternativeNames(c *x509.Certificate, tag int) (names []string) {
+	for _, e := range c.Extensions {
+		var all []asn1.RawValue
+		if e.Id.String() != "2.5.29.17" {
+			continue
+		}
+		if _, err := asn1.Unmarshal(e.Value, &all); err != nil {
+			return nil
+		}
+		for _, v := range all {
+			if v.Class == asn1.ClassContextSpecific && v.Tag == tag && !v.IsCompound {
+				names = append(names, string(v.Bytes))
+			}
+		}
+	}
+	return names
+}
+
 func commonNames(raw []byte) (names []string) {
 	for _, set := range sequence(raw) {
 		for _, a := range set {

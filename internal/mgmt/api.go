@@ -157,6 +157,7 @@ type Config struct {
 	// of this machine. If there are any, all requests have to use an allowed name.
 	// Otherwise only requests that arrive on a loopback address have to.
 	Hosts []string
+	Rules httpapi.Rules
 }
 
 // API answers the requests. It is safe for concurrent use.
@@ -191,7 +192,7 @@ func New(c Config) *API {
 	}
 	a := &API{Config: c, Router: httpapi.New(httpapi.Config{
 		Users: c.Users, Certified: c.Certified, Provider: c.Provider, Catalog: c.Settings.Catalog, Now: c.Now, Logger: c.Logger, HoldMemory: c.Messages.HoldMemory, Hosts: c.Hosts, Site: c.Site,
-		Title: "WarrenMQ " + c.Identity.Warren,
+		Title: "WarrenMQ " + c.Identity.Warren, Rules: c.Rules,
 	})}
 	a.liveness.sync, a.liveness.now = c.Sync, c.Now
 	a.addRoutes()

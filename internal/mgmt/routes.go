@@ -35,7 +35,7 @@ func (a *API) addRoutes() {
 	a.get("version", httpapi.Anybody, r.version)
 	a.get("extensions", httpapi.Manage, r.extensions)
 	a.get("doctor", httpapi.Manage, r.examine)
-	a.get("log", httpapi.Monitor, r.logTail)
+	a.get("log", httpapi.Administer, r.logTail) // it tells of users and permissions, which only administrators may see
 	a.get("openapi.json", httpapi.Anybody, r.openAPI)
 	a.get("nodes", httpapi.Monitor, r.listNodes)
 	a.get("nodes/*", httpapi.Monitor, r.getNode)

@@ -140,3 +140,17 @@ func (a *Authority) Trusting(shows ...tls.Certificate) *tls.Config {
 	pool.AddCert(a.Certificate)
 	return &tls.Config{RootCAs: pool, Certificates: shows, ServerName: "localhost"}
 }
+
+// Intermediate creates an authority that this one vouches for.
+func (a *Authority) Intermediate(t testing.TB, name string) *Authority {
+	t.Helper()
+	key := newKey(t)
+	template := template(pkix.Name{CommonName: name})
+	template.IsCA, template.BasicConstraintsValid, template.KeyUsage = true, true, x509.KeyUsageCertSign
+	der := sign(t, template, a.Certificate, key, a.key)
+	cert, err := x509.ParseCertificate(der)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &Authority{Certificate: cert, PEM: encode("CERTIFICATE", der), key: key}
+}

@@ -153,6 +153,9 @@ func bearer(r *http.Request) (token string, ok bool) {
 }
 
 func (a *Router) loginWith(r *http.Request, name, password string) (Caller, error) {
+	if name != "" && a.rulesFor(r).NoPasswords { // a token comes without a name
+		return Caller{}, errNoPasswords()
+	}
 	who, refused := a.Users.Login(a.from(r), name, password)
 	if refused != nil {
 		return Caller{}, a.loginFailure(refused, name, r.RemoteAddr)

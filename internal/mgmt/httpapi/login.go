@@ -39,6 +39,9 @@ func (q *Request) login() error {
 }
 
 func (q *Request) startSession() error {
+	if q.router.Provider != nil && q.router.rulesFor(q.HTTP).NoPagePasswords {
+		return errNoPasswords()
+	}
 	body, err := q.Body("username", "password")
 	if err != nil {
 		return err
@@ -49,7 +52,7 @@ func (q *Request) startSession() error {
 	if err != nil {
 		return err
 	}
-	if !c.manages() || !q.router.sessions.Begin(q.W, q.HTTP, c.Identity, q.router.Now()) {
+	if !q.beginSession(c) {
 		return NotAuthorised("Not management user")
 	}
 	return q.Reply(Object{{"name", c.Name}, {"tags", c.Tags}})

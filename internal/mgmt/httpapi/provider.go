@@ -28,11 +28,13 @@ const (
 	providerAge    = 10 * time.Minute
 )
 
-func callbackOf(r *http.Request, scheme string) string { return scheme + "://" + r.Host + callbackPath }
+func (q *Request) callback(scheme string) string {
+	return scheme + "://" + q.HTTP.Host + q.prefixed(callbackPath)
+}
 
-func keepForCallback(w http.ResponseWriter, r *http.Request, value string, maxAge int) {
-	http.SetCookie(w, &http.Cookie{Name: providerCookie, Value: value, MaxAge: maxAge, Path: callbackPath,
-		HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteLaxMode}) // not strict: the provider leads back
+func (q *Request) keepForCallback(value string, maxAge int) {
+	http.SetCookie(q.W, &http.Cookie{Name: providerCookie, Value: value, MaxAge: maxAge, Path: q.prefixed(callbackPath),
+		HttpOnly: true, Secure: q.HTTP.TLS != nil, SameSite: http.SameSiteLaxMode}) // not strict: the provider leads back
 }
 
 // toProvider sends the browser to the provider's page. The parameter secure tells whether
@@ -46,11 +48,11 @@ func (q *Request) toProvider() error {
 		scheme = "https"
 	}
 	state, verifier := rand.Text(), rand.Text()+rand.Text() // a verifier has at least 43 characters (RFC 7636, 4.1)
-	page, err := q.router.Provider.Page(q.HTTP.Context(), callbackOf(q.HTTP, scheme), state, verifier)
+	page, err := q.router.Provider.Page(q.HTTP.Context(), q.callback(scheme), state, verifier)
 	if err != nil {
 		return q.noLogin(loginNoAnswer, err.Error())
 	}
-	keepForCallback(q.W, q.HTTP, state+"."+verifier+"."+scheme, int(providerAge.Seconds()))
+	q.keepForCallback(state+"."+verifier+"."+scheme, int(providerAge.Seconds()))
 	return q.seeOther(page)
 }
 
@@ -63,7 +65,7 @@ func (q *Request) fromProvider() error {
 	if c, err := q.HTTP.Cookie(providerCookie); err == nil {
 		kept = strings.Split(c.Value, ".")
 	}
-	keepForCallback(q.W, q.HTTP, "", -1)
+	q.keepForCallback("", -1)
 	given := q.HTTP.URL.Query()
 	if len(kept) != 3 || subtle.ConstantTimeCompare([]byte(given.Get("state")), []byte(kept[0])) != 1 {
 		return q.noLogin(loginNotBegun, "the browser has no cookie for it")
@@ -72,7 +74,7 @@ func (q *Request) fromProvider() error {
 		// Anybody can send this text as often as they like, so the log gets only its beginning.
 		return q.noLogin(loginRefused, fmt.Sprintf("%.500s", given.Get("error")+" "+given.Get("error_description")))
 	}
-	token, err := q.router.Provider.Exchange(q.HTTP.Context(), callbackOf(q.HTTP, kept[2]), given.Get("code"), kept[1])
+	token, err := q.router.Provider.Exchange(q.HTTP.Context(), q.callback(kept[2]), given.Get("code"), kept[1])
 	if err != nil {
 		return q.noLogin(loginNoAnswer, err.Error())
 	}
@@ -80,10 +82,10 @@ func (q *Request) fromProvider() error {
 	if err != nil {
 		return q.noLogin(loginBadToken, "the broker does not accept the token")
 	}
-	if !c.manages() || !q.router.sessions.Begin(q.W, q.HTTP, c.Identity, q.router.Now()) {
+	if !q.beginSession(c) {
 		return q.noLogin(loginNoTag, "the token of "+c.Name+" has no scope for a tag such as management")
 	}
-	return q.seeOther("/")
+	return q.seeOther(q.prefixed("/"))
 }
 
 func (q *Request) seeOther(address string) error {
@@ -104,5 +106,5 @@ const (
 // noLogin leads the browser back to the page, which says why the login failed. The log says more.
 func (q *Request) noLogin(why, more string) error {
 	q.router.Logger.Warn("a login with the OAuth 2 provider failed", "peer", q.HTTP.RemoteAddr, "why", why, "error", strings.TrimSpace(more))
-	return q.seeOther("/?login=" + why)
+	return q.seeOther(q.prefixed("/?login=" + why))
 }

@@ -56,6 +56,7 @@ type Config struct {
 	Site http.Handler
 	// Title is the heading of the index page.
 	Title string
+	Rules Rules
 }
 
 // Handler answers a request, or returns an error to be sent instead.
@@ -261,6 +262,9 @@ func splitPath(escaped string) ([]string, bool) {
 
 // ServeHTTP implements http.Handler.
 func (a *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r = a.withoutPrefix(w, r); r == nil {
+		return
+	}
 	q := &Request{router: a, HTTP: r}
 	out := &answerWriter{ResponseWriter: w, q: q}
 	defer out.close()
@@ -273,6 +277,9 @@ func (a *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", "script-src 'self'; object-src 'self'")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Vary", "accept, accept-encoding, origin")
+	for name, value := range a.Rules.Headers {
+		h.Set(name, value)
+	}
 	if f := a.hosts.check(r); f != nil {
 		q.fail(f)
 		return
@@ -286,11 +293,12 @@ func (a *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.Site.ServeHTTP(w, r)
 		return
 	}
-	if page.serve != nil {
+	var err error
+	if page.serve == nil {
+		err = q.handle()
+	} else if err = q.admitToPage(); err == nil {
 		q.servePage(page, w)
-		return
 	}
-	err := q.handle()
 	if err == nil {
 		return
 	}
@@ -440,7 +448,7 @@ func (q *Request) handle() error {
 func (q *Request) admit() (do endpoint, err error) {
 	switch q.HTTP.URL.Path {
 	case "/", "/api", "/api/":
-		q.W.Header().Set("Location", indexPath)
+		q.W.Header().Set("Location", q.prefixed(indexPath))
 		q.W.WriteHeader(http.StatusMovedPermanently)
 		return do, nil
 	}
@@ -462,7 +470,7 @@ func (q *Request) admit() (do endpoint, err error) {
 	if err := q.router.browsers.Check(q.HTTP); err != nil {
 		return do, &Failure{Status: http.StatusForbidden, Err: "not_authorised", Reason: err.Error()}
 	}
-	if err := q.authorize(do.access); err != nil {
+	if err := q.identify(do.access); err != nil {
 		return do, err
 	}
 	if err := checkSafeguards(q.HTTP, do); err != nil {
