@@ -13,7 +13,8 @@ import (
 func (c *Config) Broker(logger *slog.Logger, version string) broker.Config {
 	users := make([]broker.User, len(c.Users))
 	for i, u := range c.Users {
-		users[i] = broker.User{Name: u.Name, Password: u.Password, PasswordHash: u.Hash, NoPassword: u.Password == "" && u.Hash == "", VHosts: u.Vhosts, Permissions: u.Permissions, Tags: u.Tags}
+		users[i] = broker.User{Name: u.Name, Password: u.Password, PasswordHash: u.Hash, NoPassword: u.Password == "" && u.Hash == "", VHosts: u.Vhosts, Permissions: u.Permissions, Tags: u.Tags,
+			UnlessDefinitions: u.UnlessDefinitions}
 	}
 	if c.defaultUsers && c.Definitions != "" {
 		users = nil // the broker decides whether the users of the file replace them
@@ -65,6 +66,10 @@ func (c *Config) Broker(logger *slog.Logger, version string) broker.Config {
 		HandshakeTimeout: c.Limits.HandshakeTimeout,
 		ConsumerTimeout:  consumers,
 		TLS:              c.TLS.broker(),
+		ManagementTLS:    c.ManagementTLS.broker(),
+		MetricsTLS:       c.MetricsTLS.broker(),
+		HTTPRules:        c.HTTP,
+		Mechanisms:       c.Mechanisms,
 		ProxyProtocol:    c.ProxyProtocol,
 		Logger:           logger,
 		Version:          version,

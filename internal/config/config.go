@@ -12,24 +12,28 @@ import (
 // Config is the effective configuration. Load returns one whose values have all been
 // checked.
 type Config struct {
-	Listen        []string // HOST:PORT or :PORT (all interfaces), without TLS; none: off
-	Management    string   // HOST:PORT of the management API; "": off
-	Metrics       string   // HOST:PORT of a listener that serves only /metrics; "": off
-	TLS           TLS
-	Cluster       Cluster
-	ProxyProtocol bool                 // AMQP connections begin with a PROXY header
-	Data          string               // the data directory; "" if Memory
-	Memory        bool                 // nothing is kept on disk
-	Definitions   string               // a definitions file to import; "": none
-	Vhosts        []string             // always has "/", in the order given
-	Users         []User               // at least one
-	LoopbackUsers []string             // may log in from loopback addresses only
-	AuthBackends  []broker.AuthBackend // at least one
-	AuthHTTP      broker.AuthHTTP
-	AuthOAuth2    broker.AuthOAuth2
-	Limits        Limits
-	Log           Log
-	Compatibility Compatibility
+	Listen     []string // HOST:PORT or :PORT (all interfaces), without TLS; none: off
+	Management string   // HOST:PORT of the management API; "": off
+	Metrics    string   // HOST:PORT of a listener that serves only /metrics; "": off
+	TLS        TLS
+	// ManagementTLS and MetricsTLS are for listeners with settings of their own. Their addresses are in TLS.
+	ManagementTLS, MetricsTLS TLS
+	HTTP                      broker.HTTPRules
+	Mechanisms                []string // of SASL; none: all
+	Cluster                   Cluster
+	ProxyProtocol             bool                 // AMQP connections begin with a PROXY header
+	Data                      string               // the data directory; "" if Memory
+	Memory                    bool                 // nothing is kept on disk
+	Definitions               string               // a definitions file to import; "": none
+	Vhosts                    []string             // always has "/", in the order given
+	Users                     []User               // at least one
+	LoopbackUsers             []string             // may log in from loopback addresses only
+	AuthBackends              []broker.AuthBackend // at least one
+	AuthHTTP                  broker.AuthHTTP
+	AuthOAuth2                broker.AuthOAuth2
+	Limits                    Limits
+	Log                       Log
+	Compatibility             Compatibility
 
 	DefaultQueueType string // of the vhosts, "" for classic
 
@@ -66,6 +70,8 @@ type User struct {
 	// Permissions apply in all of Vhosts; the zero value means all permissions.
 	Permissions broker.Permissions
 	Tags        []string // for the management API, see broker.User; nil: depends on the vhosts
+
+	UnlessDefinitions bool // see broker.User
 }
 
 // Limits limits what clients can demand of the broker. Names and defaults are those of
@@ -125,6 +131,8 @@ func base() *Config {
 		Listen:         []string{":5672"},
 		Management:     ":15672",
 		TLS:            defaultTLS(),
+		ManagementTLS:  defaultTLS(),
+		MetricsTLS:     defaultTLS(),
 		Data:           DefaultData,
 		Vhosts:         d.VHosts,
 		LoopbackUsers:  d.LoopbackUsers,

@@ -14,13 +14,15 @@ type rabbitSetting struct {
 	key string
 	// set applies the value; rest is the part of the key that the star stands for. For a value
 	// of another class it returns a refusal or a noEffect.
-	set    func(r *rabbitConf, rest, value string) error
+	set    setRabbit
 	why    string // why it has no meaning
 	refuse string // what is missing, and what to do instead
 	// ours: the key could also be a mistake in a TOML file of ours, so it does not prove
 	// that a file is RabbitMQ's.
 	ours bool
 }
+
+type setRabbit = func(r *rabbitConf, rest, value string) error
 
 // refusal says that a valid value asks for something that the broker cannot keep, and what to
 // do instead. Unlike other errors, it gives way to ignore_keys.
@@ -58,12 +60,15 @@ func (c *Config) applyRabbit(source string, entries []rabbitEntry) error {
 func (r *rabbitConf) apply(known []rabbitSetting, e rabbitEntry) error {
 	k := findRabbit(known, e.key)
 	switch {
-	case k == nil:
-		return noEffect("warren does not know it")
+	case k == nil, k.key != e.key && !r.schema.has(e.key):
+		return unknownRabbitKey(e.key, len(r.c.refused) < maxRefusalsShown)
 	case k.refuse != "":
 		return refusal(k.refuse)
 	case k.set == nil:
 		return noEffect(k.why)
+	case strings.HasPrefix(e.value, "encrypted:"):
+		// Not a refusal: without the value, a password would be the default one.
+		return errors.New("warren does not decrypt values: write $(NAME), and put the value into the environment variable NAME")
 	}
 	rest := strings.TrimPrefix(e.key, strings.TrimSuffix(k.key, "*"))
 	return k.set(r, strings.ReplaceAll(rest, "\x00", "."), e.value)
@@ -90,7 +95,10 @@ func (c *Config) refuse(place, key, why string) {
 	c.refused = append(c.refused, Ignored{place, key, why})
 }
 
-// checkRefused names every refused key at once, so that one start shows all that is to do.
+// maxRefusalsShown bounds the error about a file that is full of mistakes.
+const maxRefusalsShown = 20
+
+// checkRefused names the refused keys at once, so that one start shows all that is to do.
 func (c *Config) checkRefused() error {
 	var texts, keys []string
 	for _, r := range c.refused {
@@ -98,7 +106,12 @@ func (c *Config) checkRefused() error {
 			c.Ignored = append(c.Ignored, Ignored{r.Place, r.Key, "ignore_keys names it; " + r.Reason})
 			continue
 		}
-		texts, keys = append(texts, fmt.Sprintf("%s: %s: %s", r.Place, r.Key, r.Reason)), append(keys, r.Key)
+		switch {
+		case c.Cluster.On() && strings.HasPrefix(r.Key, "cluster_formation."):
+			c.Ignored = append(c.Ignored, Ignored{r.Place, r.Key, ownCluster})
+		case len(texts) < maxRefusalsShown:
+			texts, keys = append(texts, fmt.Sprintf("%s: %s: %s", r.Place, r.Key, r.Reason)), append(keys, r.Key)
+		}
 	}
 	c.refused = nil
 	if len(texts) == 0 {

@@ -29,7 +29,7 @@ ssl_options.keyfile    = /etc/key.pem
 ssl_options.verify     = verify_peer
 ssl_options.fail_if_no_peer_cert = true
 ssl_options.versions.1 = tlsv1.3
-ssl_options.ciphers.1  = TLS_AES_256_GCM_SHA384
+ssl_options.honor_ecc_order = true
 ssl_cert_login_from = common_name
 prometheus.tcp.port = 15692
 prometheus.path = /metrics
@@ -57,7 +57,6 @@ log.file = /var/log/rabbit.log
 cluster_formation.peer_discovery_backend = classic_config
 load_definitions = /etc/definitions.json
 proxy_protocol = true
-lissteners.tcp.default = 1
 `
 
 func TestRabbitConf(t *testing.T) {
@@ -71,8 +70,11 @@ func TestRabbitConf(t *testing.T) {
 	want.Metrics = ":15692"
 	want.TLS = TLS{
 		Listen: []string{":5671"}, Management: ":15671", Cert: "/etc/cert.pem", Key: "/etc/key.pem", ClientCA: "/etc/ca.pem",
-		Clients: "required", HTTPS: "none", MinVersion: "1.3", LoginFrom: "common_name",
+		Clients: "required", HTTPS: "none", MinVersion: "1.3", MaxVersion: "1.3", LoginFrom: "common_name", SANType: "dns",
 	}
+	want.ManagementTLS.Cert, want.ManagementTLS.Key = "/etc/other.pem", "/etc/other.key"
+	want.ManagementTLS.Ciphers = rabbitSuites()
+	want.Mechanisms = []string{"PLAIN", "AMQPLAIN"}
 	want.Users = []User{{Name: "app", Password: "se#cret", Vhosts: []string{"/shop"}, Tags: []string{"monitoring"},
 		Permissions: broker.Permissions{Configure: "^$", Write: ".*", Read: ".*"}}}
 	want.Vhosts, want.LoopbackUsers = []string{"/", "/shop"}, []string{"admin"}
@@ -101,7 +103,7 @@ func TestRabbitConf(t *testing.T) {
 		}
 		keys = append(keys, i.Key)
 	}
-	if want := []string{"ssl_options.ciphers.1", "prometheus.path", "log.file", "cluster_formation.peer_discovery_backend", "lissteners.tcp.default", "management.ssl.certfile"}; !slices.Equal(keys, want) {
+	if want := []string{"ssl_options.honor_ecc_order", "log.file", "cluster_formation.peer_discovery_backend", "default_user"}; !slices.Equal(keys, want) {
 		t.Errorf("ignored %v, want %v", keys, want)
 	}
 }
@@ -173,7 +175,6 @@ func TestRabbitConfErrors(t *testing.T) {
 		"\ndefault_pass = 'secret":      "rabbitmq.conf:2: default_pass has no value, or one whose quote does not end the line",
 		"default_pass = #secret":        "rabbitmq.conf:1: default_pass has no value, or one whose quote does not end the line",
 		"heartbeat = often":             `rabbitmq.conf:1: heartbeat: "often" is not a duration such as 10s, 500ms or 90 (seconds)`,
-		"include conf.d/*":              "rabbitmq.conf:1: include is not supported; put the settings into one file",
 		"listeners.ssl.default = 5671":  "rabbitmq.conf: listeners with TLS need ssl_options.certfile and ssl_options.keyfile",
 		"auth_backends.x = http":        `rabbitmq.conf:1: auth_backends.x: "x" is not a number`,
 		"auth_http.http_method = put":   `rabbitmq.conf:1: auth_http.http_method: "put" is neither get nor post`,
@@ -204,15 +205,15 @@ func TestRabbitEnvironment(t *testing.T) {
 // TestRabbitSettings: every setting that is applied leads to one that exists, and every other
 // one has a reason.
 func TestRabbitSettings(t *testing.T) {
+	r := newRabbitConf(base(), "x")
 	for _, s := range rabbitSettings() {
-		if (s.set == nil) == (s.why == "") {
-			t.Errorf("%s is applied and ignored, or neither", s.key)
+		if s.set != nil && s.why+s.refuse != "" || s.set == nil && (s.why == "") == (s.refuse == "") {
+			t.Errorf("%s has no class, or several", s.key)
 		}
 		if s.set == nil {
 			continue
 		}
 		for _, value := range []string{"none", "true", "1", "info", "/file", "1.0.0", "common_name", "local_filesystem"} {
-			r := newRabbitConf(base(), "x")
 			if err := s.set(r, "x", value); err != nil && strings.HasPrefix(err.Error(), "there is no setting") {
 				t.Errorf("%s: %v", s.key, err)
 			}

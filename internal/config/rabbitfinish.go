@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 
 	"github.com/warrenmq/warren/broker"
@@ -13,38 +12,42 @@ import (
 type rabbitConf struct {
 	c          *Config
 	ours       map[string]Setting // by key
+	schema     schema
 	file       string
 	place, key string            // of the setting that is currently applied
 	places     map[string]string // of all keys so far
 
 	tcp, tls     []string
 	noTCP, noTLS bool
-	versions     []string // of TLS
-	amqp, http   rabbitTLS
-	https        rabbitTLS
-	prometheus   rabbitTLS
-	user         rabbitUser
-	loopback     []string // nil: do not change it
-	backends     map[int]rabbitBackend
-	cached       rabbitBackend
-	lists        map[string][]string    // values for those of our settings that are spread over several lines, by key
-	aliases      map[string]rabbitAlias // by number
+	amqp         rabbitTLS
+	// The listeners of the management API: management.tcp, management.ssl and management.listener.
+	http, httpsAddress, legacy rabbitAddress
+	https, legacyTLS           rabbitTLS
+	legacySecure               bool
+	headers                    []string
+	// Those of Prometheus, without and with TLS.
+	prometheus, metricsAddress rabbitAddress
+	metricsTLS                 rabbitTLS
+	noMetrics                  bool
+
+	mechanisms      []string // those that warren has
+	mechanismsGiven bool
+	levelRank       int // of the key that has set the level of the log
+	nodes           int // of a cluster
+	user            rabbitUser
+	loopback        []string // nil: do not change it
+	backends        map[int]rabbitBackend
+	cached          rabbitBackend
+	lists           map[string][]string    // values for those of our settings that are spread over several lines, by key
+	aliases         map[string]rabbitAlias // by number
 }
 
 func newRabbitConf(c *Config, file string) *rabbitConf {
-	r := &rabbitConf{c: c, file: file, places: map[string]string{}, ours: map[string]Setting{}, backends: map[int]rabbitBackend{}, lists: map[string][]string{}, aliases: map[string]rabbitAlias{}}
+	r := &rabbitConf{c: c, schema: newSchema(), file: file, places: map[string]string{}, ours: map[string]Setting{}, backends: map[int]rabbitBackend{}, lists: map[string][]string{}, aliases: map[string]rabbitAlias{}}
 	for _, s := range Settings() {
 		r.ours[s.Key] = s
 	}
 	return r
-}
-
-// rabbitTLS has the options of one listener, or those that all listeners of a kind share.
-type rabbitTLS struct {
-	ip, port      string
-	cert, key, ca string
-	verify        string
-	required      bool
 }
 
 // rabbitUser is the user that RabbitMQ creates at its first start.
@@ -52,6 +55,7 @@ type rabbitUser struct {
 	name, password, vhost  string
 	configure, write, read string
 	tags                   []string // nil: administrator
+	unlessDefinitions      bool     // see broker.User
 }
 
 // put applies one of our settings.
@@ -77,7 +81,7 @@ func (r *rabbitConf) noListeners(value string, none *bool) error {
 
 func (r *rabbitConf) finish() error {
 	r.place = r.file
-	for _, step := range []func() error{r.putListeners, r.putTLS, r.putUser, r.putBackends, r.putOAuth2} {
+	for _, step := range []func() error{r.putListeners, r.putHTTP, r.putTLS, r.putMechanisms, r.putUser, r.putBackends, r.putOAuth2} {
 		if err := step(); err != nil {
 			return fmt.Errorf("%s: %w", r.file, err)
 		}
@@ -89,23 +93,10 @@ func (r *rabbitConf) putListeners() error {
 	if r.noTCP {
 		r.tcp = []string{off}
 	}
-	if len(r.tcp) > 0 {
-		if err := r.put("listen", r.tcp...); err != nil {
-			return err
-		}
+	if len(r.tcp) == 0 {
+		return nil
 	}
-	if r.prometheus != (rabbitTLS{}) {
-		if err := r.put("metrics", net.JoinHostPort(r.prometheus.ip, orElse(r.prometheus.port, "15692"))); err != nil {
-			return err
-		}
-	}
-	switch {
-	case r.http.port != "" || r.http.ip != "":
-		return r.put("management", net.JoinHostPort(r.http.ip, orElse(r.http.port, "15672")))
-	case r.https != (rabbitTLS{}):
-		return r.put("management", off) // the management API has only a TLS listener
-	}
-	return nil
+	return r.put("listen", r.tcp...)
 }
 
 func orElse(value, other string) string {
@@ -113,59 +104,6 @@ func orElse(value, other string) string {
 		return other
 	}
 	return value
-}
-
-// putTLS sets up TLS with a single certificate for AMQP and the management API.
-func (r *rabbitConf) putTLS() error {
-	amqps, https := len(r.tls) > 0 && !r.noTLS, r.https != (rabbitTLS{})
-	if !amqps && !https {
-		return nil
-	}
-	files := r.amqp
-	if !amqps || files.cert == "" {
-		files = r.https
-	}
-	if files.cert == "" || files.key == "" {
-		return errors.New("listeners with TLS need ssl_options.certfile and ssl_options.keyfile")
-	}
-	if https && r.https.cert != "" && r.https.cert != files.cert {
-		r.c.Ignored = append(r.c.Ignored, Ignored{r.file, "management.ssl.certfile", "the management API has the certificate of ssl_options"})
-	}
-	ca := orElse(r.amqp.ca, r.https.ca)
-	listen, management := []string{off}, off
-	if amqps {
-		listen = r.tls
-	}
-	if https {
-		management = net.JoinHostPort(r.https.ip, orElse(r.https.port, "15671"))
-	}
-	minimum := "1.2"
-	if len(r.versions) > 0 && !slices.ContainsFunc(r.versions, func(v string) bool { return v != "tlsv1.3" }) {
-		minimum = "1.3"
-	}
-	if err := r.put("tls.listen", listen...); err != nil {
-		return err
-	}
-	for _, s := range [][2]string{
-		{"tls.management", management}, {"tls.cert", files.cert}, {"tls.key", files.key}, {"tls.client_ca", ca},
-		{"tls.client_certs", r.amqp.clients()}, {"tls.management_client_certs", r.https.clients()}, {"tls.min_version", minimum},
-	} {
-		if err := r.put(s[0], s[1]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// clients says whether clients have to present a certificate.
-func (t *rabbitTLS) clients() string {
-	switch {
-	case t.verify != "verify_peer":
-		return string(broker.ClientNone)
-	case t.required:
-		return string(broker.ClientRequired)
-	}
-	return string(broker.ClientOptional)
 }
 
 // putUser records the default user for applyRabbitEnv.
@@ -216,6 +154,9 @@ func (c *Config) putDefaultUser(u rabbitUser) error {
 	}
 	if u.configure+u.write+u.read != "" {
 		made.Permissions = broker.Permissions{Configure: orElse(u.configure, ".*"), Write: orElse(u.write, ".*"), Read: orElse(u.read, ".*")}
+	}
+	if made.UnlessDefinitions = u.unlessDefinitions; u.unlessDefinitions {
+		c.Ignored = append(c.Ignored, Ignored{c.origin["definitions.file"], "default_user", "as in RabbitMQ, this user is not created beside definitions; one that exists stays"})
 	}
 	c.putUser(made)
 	return nil

@@ -32,7 +32,7 @@ type Setting struct {
 // Settings returns all settings in the order in which they are printed and documented.
 // The users in the file have their own form, [[users]].
 func Settings() []Setting {
-	return slices.Concat(whereSettings(), pageSettings(), dataSettings(), whoSettings(), []Setting{definitionsSetting()}, tlsSettings(), clusterSettings(), authSettings(), oauth2Settings(), limitSettings(), logSettings(), compatibilitySettings())
+	return slices.Concat(whereSettings(), ruleSettings(), pageSettings(), dataSettings(), whoSettings(), []Setting{definitionsSetting()}, tlsSettings(), clusterSettings(), authSettings(), oauth2Settings(), limitSettings(), logSettings(), compatibilitySettings())
 }
 
 // Default returns the default value as one would write it, "" if there is none.
