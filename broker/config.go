@@ -45,6 +45,7 @@ type Config struct {
 	AuthBackends []AuthBackend
 	AuthHTTP     AuthHTTP
 	AuthOAuth2   AuthOAuth2
+	AuthLDAP     AuthLDAP // configures the backend "ldap"
 
 	// DefinitionsFile is a definitions file exported by RabbitMQ or WarrenMQ, at most 64 MiB. Open
 	// imports it, unless the file has not changed since Open last imported it. If Users is empty

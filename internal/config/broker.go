@@ -55,6 +55,7 @@ func (c *Config) Broker(logger *slog.Logger, version string) broker.Config {
 		AuthBackends:     c.AuthBackends,
 		AuthHTTP:         c.authHTTP(),
 		AuthOAuth2:       c.authOAuth2(),
+		AuthLDAP:         c.AuthLDAP,
 		FrameMax:         c.Limits.FrameMaxBytes,
 		ChannelMax:       c.Limits.ChannelMax,
 		Heartbeat:        heartbeat,

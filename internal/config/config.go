@@ -31,6 +31,7 @@ type Config struct {
 	AuthBackends              []broker.AuthBackend // at least one
 	AuthHTTP                  broker.AuthHTTP
 	AuthOAuth2                broker.AuthOAuth2
+	AuthLDAP                  broker.AuthLDAP
 	Limits                    Limits
 	Log                       Log
 	Compatibility             Compatibility
