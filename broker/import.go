@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
 
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/definitions"
@@ -28,9 +29,12 @@ const (
 
 // loadedDefinitions returns the catalogue entry that records which file was imported last. Its name
 // begins with "internal", so exports and the management API do not show it.
-func loadedDefinitions(file []byte) catalog.Entry {
-	sum := sha256.Sum256(file)
-	return catalog.ValueEntry(catalog.Key{Kind: catalog.GlobalParameters, Name: "internal_definitions_file"}, hex.EncodeToString(sum[:]))
+func loadedDefinitions(files []definitionsFile) catalog.Entry {
+	sum := sha256.New()
+	for _, f := range files {
+		sum.Write(f.raw)
+	}
+	return catalog.ValueEntry(catalog.Key{Kind: catalog.GlobalParameters, Name: "internal_definitions_file"}, hex.EncodeToString(sum.Sum(nil)))
 }
 
 // loadDefinitions imports the configured file, unless it is the one that was imported last. In that
@@ -39,11 +43,11 @@ func (b *Broker) loadDefinitions(c *Config) error {
 	if c.DefinitionsFile == "" {
 		return nil
 	}
-	raw, err := readDefinitions(c.DefinitionsFile)
+	files, err := readDefinitions(c.DefinitionsFile)
 	if err != nil {
 		return err
 	}
-	loaded := loadedDefinitions(raw)
+	loaded := loadedDefinitions(files)
 	logger := c.Logger
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
@@ -52,7 +56,7 @@ func (b *Broker) loadDefinitions(c *Config) error {
 		logger.Info("the definitions file has not changed since it was imported", "file", c.DefinitionsFile)
 		return nil
 	}
-	f, err := definitions.Parse(raw)
+	f, err := parseDefinitions(files)
 	if err != nil {
 		return err
 	}
@@ -98,18 +102,73 @@ func (c *Config) remember(to definitions.Target, loaded catalog.Entry) error {
 	return to.Put(catalog.Remember(guest[0]))
 }
 
-func readDefinitions(name string) ([]byte, error) {
+// definitionsFile is the content of a file. It has a name if it is one of a folder.
+type definitionsFile struct {
+	name string
+	raw  []byte
+}
+
+func (f definitionsFile) explain(err error) error {
+	if f.name == "" {
+		return err // the caller names the file
+	}
+	return fmt.Errorf("%s: %w", f.name, err)
+}
+
+// readDefinitions reads a file, or the files of a folder in the order of their names. It leaves
+// out hidden files and folders, which a volume of Kubernetes has.
+func readDefinitions(path string) ([]definitionsFile, error) {
+	files := []definitionsFile{{}}
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		entries, err := os.ReadDir(path)
+		if err != nil {
+			return nil, errors.Unwrap(err)
+		}
+		files = nil
+		for _, e := range entries {
+			if info, err := os.Stat(filepath.Join(path, e.Name())); e.Name()[0] != '.' && (err != nil || !info.IsDir()) {
+				files = append(files, definitionsFile{name: e.Name()})
+			}
+		}
+		if len(files) == 0 {
+			return nil, errors.New("it is a directory without files")
+		}
+	}
+	left := maxDefinitionsBytes
+	for i, f := range files {
+		raw, err := readAtMost(filepath.Join(path, f.name), left+1)
+		if err != nil {
+			return nil, f.explain(errors.Unwrap(err))
+		}
+		if left -= len(raw); left < 0 {
+			return nil, fmt.Errorf("it is larger than %d MiB", maxDefinitionsBytes>>20)
+		}
+		files[i].raw = raw
+	}
+	return files, nil
+}
+
+func readAtMost(name string, bytes int) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
-		return nil, errors.Unwrap(err) // the caller names the file
+		return nil, err
 	}
 	defer f.Close()
-	raw, err := io.ReadAll(io.LimitReader(f, maxDefinitionsBytes+1))
-	if err != nil {
-		return nil, errors.Unwrap(err)
+	return io.ReadAll(io.LimitReader(f, int64(bytes)))
+}
+
+// parseDefinitions joins the files, so that they are imported as one change.
+func parseDefinitions(files []definitionsFile) (all *definitions.File, err error) {
+	for _, f := range files {
+		parsed, err := definitions.ParseFile(f.raw)
+		if err != nil {
+			return nil, f.explain(err)
+		}
+		if all == nil {
+			all = parsed
+			continue
+		}
+		all.Append(parsed)
 	}
-	if len(raw) > maxDefinitionsBytes {
-		return nil, fmt.Errorf("it is larger than %d MiB", maxDefinitionsBytes>>20)
-	}
-	return raw, nil
+	return all, nil
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/warrenmq/warren/internal/amqp"
 )
@@ -56,6 +57,9 @@ func Parse(raw []byte) (*File, error) {
 	if len(raw) == 0 {
 		return f, nil
 	}
+	if !utf8.Valid(raw) { // the decoder would replace such bytes, in names and passwords too
+		return nil, fmt.Errorf("%w: the text is not UTF-8", ErrNotJSON)
+	}
 	d := json.NewDecoder(bytes.NewReader(raw))
 	d.UseNumber()
 	var document map[string]any
@@ -77,6 +81,22 @@ func Parse(raw []byte) (*File, error) {
 		f.sections[name] = list
 	}
 	return f, nil
+}
+
+// ParseFile is Parse for a file on disk. An empty one is an error, because that is what a failed
+// export or template leaves behind.
+func ParseFile(raw []byte) (*File, error) {
+	if len(bytes.TrimSpace(bytes.TrimPrefix(raw, []byte("\ufeff")))) == 0 {
+		return nil, fmt.Errorf("%w: the file is empty; one without definitions holds {}", ErrNotJSON)
+	}
+	return Parse(raw)
+}
+
+// Append adds the objects of another file after those of f.
+func (f *File) Append(other *File) {
+	for name, list := range other.sections {
+		f.sections[name] = append(f.sections[name], list...)
+	}
 }
 
 // place adds the line number to an error of the JSON decoder that has only an offset.

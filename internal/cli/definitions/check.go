@@ -82,7 +82,7 @@ func (k *check) report(cmd *cobra.Command, args []string) (report *definitions.R
 	if err != nil {
 		return nil, nil, err
 	}
-	f, err := definitions.Parse(raw)
+	f, err := definitions.ParseFile(raw)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -55,8 +56,8 @@ Exit status: 0 imported, 1 refused.`,
 			if err != nil {
 				return err
 			}
-			if !json.Valid(bytes.TrimPrefix(raw, []byte("\ufeff"))) {
-				_, err := definitions.Parse(raw) // its error names the place
+			if !json.Valid(bytes.TrimPrefix(raw, []byte("\ufeff"))) || !utf8.Valid(raw) {
+				_, err := definitions.ParseFile(raw) // its error names the place
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
 			c, err := t.client(cmd)

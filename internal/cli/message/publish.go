@@ -1,6 +1,7 @@
 package message
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -278,6 +279,12 @@ func (p *publishing) eachMessage(cmd *cobra.Command, done <-chan struct{}, do fu
 			n++
 			if l.Err != nil {
 				return fmt.Errorf("cannot read line %d: %w", n, l.Err)
+			}
+			if p.asJSON {
+				// Editors on Windows begin a file with a byte order mark, and files may have been joined.
+				if l.Data = bytes.TrimPrefix(l.Data, []byte("\ufeff")); len(bytes.TrimSpace(l.Data)) == 0 {
+					continue
+				}
 			}
 			if err := do(parse(l.Data, n)); err != nil {
 				return err
