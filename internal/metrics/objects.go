@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"math"
 	"slices"
 
 	"github.com/warrenmq/warren/internal/core/status"
@@ -96,12 +97,24 @@ func (e *Exporter) queues(t *text, wanted func(string) bool, vhosts []string) {
 		return
 	}
 	var rows []row[status.Queue]
+	var handles []status.Handle[status.Queue]
 	for _, v := range vhosts {
 		for _, q := range e.Source.Queues(v) {
+			handles = append(handles, q)
 			rows = append(rows, row[status.Queue]{label("vhost", v, "queue", q.Name()), q.Status()})
 		}
 	}
 	write(t, wanted, metrics, rows)
+	if len(rows) > 0 && wanted("queue_metrics") {
+		name := t.family("gauge", "queue_head_message_timestamp", "Timestamp property of the first message of a queue, NaN if there is none")
+		for i, q := range handles {
+			value := math.NaN()
+			if seconds, ok := status.HeadTimestamp(q); ok {
+				value = float64(seconds)
+			}
+			t.sample(name, rows[i].labels, value)
+		}
+	}
 	if len(rows) == 0 || !wanted("queue_coarse_metrics") && !wanted("queue_metrics") && !wanted("queue_consumer_count") {
 		return
 	}

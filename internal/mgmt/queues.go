@@ -60,7 +60,7 @@ func (q *request) sendQueueList(all []queueHandle, detailed bool) error {
 		Row: func(h queueHandle) object {
 			s := h.Status()
 			if detailed {
-				return q.queueDetail(&s)
+				return q.queueDetail(h.Handle, &s)
 			}
 			return q.queueListed(&s)
 		},
@@ -186,7 +186,7 @@ func (q *request) queuePoints(s *status.Queue) []history.Point {
 }
 
 // queueDetail describes a single queue.
-func (q *request) queueDetail(s *status.Queue) object {
+func (q *request) queueDetail(h status.Handle[status.Queue], s *status.Queue) object {
 	o := q.queueRow(s)
 	if q.List.NoStats {
 		return o
@@ -194,7 +194,11 @@ func (q *request) queueDetail(s *status.Queue) object {
 	o = append(o, member{"policy", orNull(s.Policy)}, member{"operator_policy", orNull(s.OperatorPolicy)},
 		member{"single_active_consumer_tag", orNull(s.ActiveTag)}, member{"incoming", []any{}}, member{"deliveries", []any{}})
 	if s.Def.Config.Type == topology.Classic {
-		o = append(o, member{"exclusive_consumer_tag", orNull(s.ExclusiveTag)}, member{"head_message_timestamp", nil})
+		var head any
+		if seconds, ok := status.HeadTimestamp(h); ok {
+			head = seconds
+		}
+		o = append(o, member{"exclusive_consumer_tag", orNull(s.ExclusiveTag)}, member{"head_message_timestamp", head})
 	}
 	if len(s.Positions) > 0 {
 		rows := make([]object, len(s.Positions))
@@ -240,7 +244,7 @@ func (q *request) getQueue() error {
 		return err
 	}
 	s := h.Status()
-	return q.Reply(q.queueDetail(&s))
+	return q.Reply(q.queueDetail(h, &s))
 }
 
 // queueBindings lists the bindings of a queue. As in RabbitMQ, a queue that does not
