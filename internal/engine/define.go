@@ -90,3 +90,16 @@ func durableBinding(t *topology.VHost, b topology.Binding) bool {
 	q := t.Queue(b.Dest)
 	return q != nil && q.Durable
 }
+
+// boundDefinitions returns what the log has to know of a binding. Of one that does not survive a
+// restart, that is only that its auto-delete source had it: see topology.DropUnbound. This is a
+// binding to a queue without a name, which every version can read, and older ones pass over.
+func boundDefinitions(vh *VHost, b topology.Binding) []store.Definition {
+	if !durableBinding(vh.top, b) {
+		if x := vh.top.Exchange(b.Source); x == nil || !x.Durable || !x.AutoDelete {
+			return nil
+		}
+		b = topology.Binding{Source: b.Source, Kind: exchange.Queue}
+	}
+	return []store.Definition{bindingDefinition(store.Bound, vh, b)}
+}

@@ -225,9 +225,7 @@ func (x *Edit) Bind(vhost string, b topology.Binding) (added bool, err *amqp.Err
 			vh.top.UnbindQueue(b.Dest, b.Source, b.Key, b.Args, 0)
 		}
 	})
-	if durableBinding(vh.top, b) {
-		x.defs = append(x.defs, bindingDefinition(store.Bound, vh, b))
-	}
+	x.defs = append(x.defs, boundDefinitions(vh, b)...)
 	return true, nil
 }
 

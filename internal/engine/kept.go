@@ -143,6 +143,7 @@ func (k *kept) Restored(lastQueueID uint64) {
 		k.rt.Logger.Warn("cannot delete the files of deleted streams; the next start tries again", "error", err)
 	}
 	for _, vh := range k.vhosts {
+		k.defineGone(vh, nil, vh.top.DropUnbound())
 		for _, x := range vh.top.Exchanges() {
 			vh.applyTo(x) // some exchanges were declared after the last change of policies
 		}
@@ -190,8 +191,8 @@ func (e *Engine) definitionsOf(vh *VHost) (defs []store.Definition) {
 		}
 	}
 	for _, b := range vh.top.Bindings() {
-		if b.Source != "" && durableBinding(vh.top, b) {
-			defs = append(defs, bindingDefinition(store.Bound, vh, b))
+		if b.Source != "" {
+			defs = append(defs, boundDefinitions(vh, b)...)
 		}
 	}
 	return defs

@@ -114,6 +114,8 @@ func (v *VHost) RestoreBinding(b Binding) error {
 	x, q, to := v.exchanges[b.Source], v.queues[b.Dest], v.exchanges[b.Dest]
 	switch {
 	case x == nil:
+	case b.Dest == "":
+		x.lostBinding = true // see DropUnbound
 	case b.Kind == exchange.Queue && q != nil:
 		_, err = v.link(x, exchange.Dest{Kind: b.Kind, ID: q.ID}, q.Name, &q.in, b.Key, b.Args)
 	case b.Kind == exchange.Exchange && to != nil:

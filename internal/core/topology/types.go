@@ -28,6 +28,8 @@ type Exchange struct {
 	table        exchange.Table
 	out          bindingList // bindings with this exchange as their source
 	in           bindingList // bindings with this exchange as their destination
+
+	lostBinding bool // while rebuilding: it had a binding that the restart has ended
 }
 
 // BindingCount returns the number of bindings that have the exchange as their source. The
