@@ -37,11 +37,11 @@ var visited = []string{
 	"#/", "#/queues", "#/queues/%2F/work", "#/queues/%2F/..", "#/queues/%2F/dead/messages", "#/queues/%2F/dead/messages/0-0",
 	"#/dead-letters", "#/dead-letters/%2F/dead", "#/jobs", "#/shovels", "#/shovels/%2F/broken", "#/topology", "#/tutorial", "#/exchanges", "#/exchanges/%2F/orders", "#/exchanges/%2F/amq.default", "#/bindings",
 	"#/connections", "#/channels", "#/consumers", "#/vhosts", "#/vhosts/%2F", "#/policies", "#/policies/%2F/short",
-	"#/operator-policies", "#/operator-policies/%2F/guard", "#/nodes", "#/log",
+	"#/operator-policies", "#/operator-policies/%2F/guard", "#/nodes",
 }
 
 // forAdministrators are addresses that others do not find.
-var forAdministrators = []string{"#/users", "#/users/guest", "#/definitions"}
+var forAdministrators = []string{"#/users", "#/users/guest", "#/definitions", "#/log"}
 
 // notVisited are patterns of pages that need what this test does not make, and why.
 var notVisited = map[string]string{
