@@ -128,7 +128,24 @@ func (f *Files) parse(read [3][]byte) (*content, error) {
 	for _, ca := range c.trusted {
 		c.clientCAs.AddCert(ca)
 	}
+	c.pair.Certificate = append(c.pair.Certificate, intermediates(c.chain[len(c.chain)-1], c.trusted)...)
 	return c, nil
+}
+
+// intermediates returns the authorities between a certificate and its root, as far as they are among
+// the known ones. RabbitMQ sends them to clients, so people keep them in the file of authorities.
+func intermediates(below *x509.Certificate, known []*x509.Certificate) (chain [][]byte) {
+	for range known { // no chain is longer, even if authorities sign each other
+		i := slices.IndexFunc(known, func(ca *x509.Certificate) bool {
+			return bytes.Equal(ca.RawSubject, below.RawIssuer) && below.CheckSignatureFrom(ca) == nil
+		})
+		if i < 0 || bytes.Equal(known[i].RawSubject, known[i].RawIssuer) {
+			break
+		}
+		below = known[i]
+		chain = append(chain, below.Raw)
+	}
+	return chain
 }
 
 // explain says which of the two files is wrong, and names the most common mistakes.

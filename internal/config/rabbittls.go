@@ -189,7 +189,7 @@ func (r *rabbitConf) managementTLS() (address string, t rabbitTLS, prefix string
 	case modern:
 		return r.httpsAddress.or("15671"), r.https, "management.ssl", nil
 	case r.legacySecure && r.http.given():
-		err = errors.New("RabbitMQ drops management.listener.ssl beside management.tcp.*: write management.ssl.* instead, or remove one of them")
+		err = errors.New("management.listener.ssl does not go together with management.tcp.*: write management.ssl.* instead, or remove one of them")
 	case r.legacySecure:
 		if t = r.legacyTLS; !t.given { // it inherits, but does not ask for certificates
 			t = r.amqp
