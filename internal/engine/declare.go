@@ -235,10 +235,8 @@ func (c *Session) Bind(b topology.Binding) *amqp.Error {
 			return false, err
 		}
 		durable := durableBinding(vh.top, b)
-		if durable && added {
-			c.e.define(bindingDefinition(store.Bound, vh, b))
-		}
 		if added {
+			c.e.define(boundDefinitions(vh, b)...)
 			vh.changed() // the first binding to the event exchange is an event itself
 			c.e.events.Binding(vh.name, b, "binding.created", c.user)
 			vh.replay(w, b)
