@@ -86,7 +86,7 @@ func (o *observer) state() state {
 		s.defs[fmt.Sprint(entry)] = true
 	}
 	for _, name := range o.e.VHosts() {
-		for _, d := range probe(o.e).Definitions(name) {
+		for _, d := range surviving(probe(o.e).Definitions(name)) {
 			s.defs[fmt.Sprint(d)] = true
 		}
 	}
@@ -97,6 +97,32 @@ func (o *observer) state() state {
 	}
 	o.stream(&s)
 	return s
+}
+
+// surviving returns the definitions of a virtual host that a restart keeps. It ends the bindings
+// without a destination, and with them the auto-delete exchanges that have no others.
+func surviving(defs []store.Definition) []store.Definition {
+	unbind := func(ends func(store.Definition) bool) (sources []string) {
+		defs = slices.DeleteFunc(defs, func(d store.Definition) bool {
+			ended := d.Kind == store.Bound && ends(d)
+			if ended {
+				sources = append(sources, d.Source)
+			}
+			return ended
+		})
+		return sources
+	}
+	for lost := unbind(func(d store.Definition) bool { return d.Name == "" }); len(lost) > 0; lost = lost[1:] {
+		name := lost[0]
+		x := slices.IndexFunc(defs, func(d store.Definition) bool {
+			return d.Kind == store.ExchangeDeclared && d.Name == name && d.AutoDelete
+		})
+		if x >= 0 && !slices.ContainsFunc(defs, func(d store.Definition) bool { return d.Kind == store.Bound && d.Source == name }) {
+			defs = slices.Delete(defs, x, x+1)
+			lost = append(lost, unbind(func(d store.Definition) bool { return d.ToExchange && d.Name == name })...)
+		}
+	}
+	return defs
 }
 
 func (o *observer) queue(q *queues.Queue, s *state) {
