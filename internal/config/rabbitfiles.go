@@ -54,6 +54,15 @@ func (f *rabbitFiles) text(name string) (string, error) {
 	return string(data), nil
 }
 
+// withNewlines converts a file whose lines end with a carriage return alone. Its first comment
+// would hide all that follows.
+func withNewlines(text string) string {
+	if strings.Contains(text, "\n") {
+		return text
+	}
+	return strings.ReplaceAll(text, "\r", "\n")
+}
+
 func (f *rabbitFiles) note(place, key, why string) {
 	f.c.Ignored = append(f.c.Ignored, Ignored{place, key, why})
 }
@@ -245,7 +254,7 @@ func (f *rabbitFiles) add(name, text string, depth int) error {
 	if f.names = append(f.names, name); len(f.names) > maxRabbitFiles || depth > maxIncludeDepth {
 		return fmt.Errorf("%s: there are too many files; does one include itself?", name)
 	}
-	if filepath.Ext(name) == ".config" && !rabbitSetsKey(text) || isErlang(text) {
+	if text = withNewlines(text); filepath.Ext(name) == ".config" && !rabbitSetsKey(text) || isErlang(text) {
 		f.erlang = append(f.erlang, rabbitText{name, text})
 		return nil
 	}

@@ -53,6 +53,7 @@ func TestThePasswordIsFoundWhereverRabbitMQFindsIt(t *testing.T) {
 	const terms = `[{rabbit, [{default_pass, <<"secret">>}]}].`
 	for name, files := range map[string]folder{
 		"byte order mark and CRLF": {"rabbitmq.conf": "\ufeffdefault_pass = secret\r\n"},
+		"carriage returns":         {"rabbitmq.conf": "# a comment\rdefault_pass = secret\r"},
 		"key given twice":          {"rabbitmq.conf": "default_pass = $(UNSET)\n" + set},
 		"three quotes":             {"rabbitmq.conf": "default_pass = '''\n secret\n''' # a comment\nheartbeat = 1"},
 		"conf.d in order":          {"rabbitmq.conf": other, "conf.d/10-a.conf": other, "conf.d/20-b.conf": set, "conf.d/30-c.conf.bak": other},
@@ -102,6 +103,10 @@ func TestWhatCannotBeKeptStopsTheStart(t *testing.T) {
 		"rabbit.auth_backends: warren does not understand this item":          {"advanced.config": "[{rabbit, [{auth_backends, [{a, [b, c]}]}]}]."},
 		"rabbit.ssl_options.verify_fun: warren does not understand this term": {"advanced.config": "[{rabbit, [{ssl_options, [{verify_fun, {m, f, []}}]}]}]."},
 		"warren has no static shovels":                                        {"advanced.config": "[{rabbitmq_shovel, [{shovels, [{s, []}]}]}]."},
+		"let consumers call basic.qos":                                        {"advanced.config": "[{rabbit, [{default_consumer_prefetch, {false, 250}}]}]."},
+		"other.allow":                                                         {"advanced.config": "[{other, [{allow, nobody}]}]."},
+		"ssl_options.newer_check":                                             {"advanced.config": "[{rabbit, [{ssl_options, [{newer_check, true}]}]}]."},
+		"rabbitmq.config:1: default_pass":                                     {"rabbitmq.config": "[{rabbit, [{default_pass, {encrypted, <<\"x\">>}}]}]."},
 		"set ssl_options.versions":                                            {"advanced.config": "[{ssl, [{versions, ['tlsv1.3']}]}]."},
 	} {
 		if _, err := files.load(t, Sources{RabbitDir: "."}); err == nil || !strings.Contains(err.Error(), want) {
@@ -200,7 +205,7 @@ func TestErlangTermsBecomeKeys(t *testing.T) {
 			t.Errorf("%s:\n got %s, %v %v %v\nwant %s", terms, got, err, c.refused, c.Ignored, want)
 		}
 	}
-	c := folder{"advanced.config": `[{kernel, [{net_ticktime, 1}]}, {rabbitmq_shovel, [{shovels, []}]}, {rabbit, [{default_permissions, ["", "", ".*"]}]}].`}.inImage(t)
+	c := folder{"advanced.config": `[{kernel, [{net_ticktime, 1}]}, {rabbitmq_shovel, [{shovels, []}]}, {rabbit, [{trace_vhosts, []}, {default_consumer_prefetch, {false, 0}}, {default_permissions, ["", "", ".*"]}]}].`}.inImage(t)
 	if p := c.Users[0].Permissions; !slices.Equal(notedKeys(c), []string{"kernel.net_ticktime"}) || p.Configure != "^$" || p.Write != "^$" {
 		t.Errorf("%+v", c)
 	}

@@ -52,7 +52,7 @@ func (f *rabbitFiles) enabledPlugins() (place string, plugins []string, err erro
 	if err != nil {
 		return "", nil, err
 	}
-	list, err := parseErlangList(name, text)
+	list, err := parseErlangList(name, withNewlines(text))
 	if err != nil {
 		return "", nil, err
 	}

@@ -92,6 +92,7 @@ func idleTerm(path string) (why string) {
 			rabbit.channel_operation_timeout rabbit.mirroring_flow_control rabbit.disk_monitor_failure_retries
 			rabbit.disk_monitor_failure_retry_interval rabbit.quorum_commands_soft_limit rabbit.forced_feature_flags_on_init
 			rabbit.khepri_default_timeout rabbit.khepri_snapshot_interval rabbit.config_entry_decoder
+			rabbit.mnesia_table_loading_timeout rabbit.halt_on_upgrade_failure
 			rabbitmq_management.sample_retention_policies rabbitmq_management.management_db_cache_multiplier
 			rabbitmq_management.process_stats_gc_timeout rabbitmq_management.stats_event_max_backlog
 			rabbitmq_management_agent.force_fine_statistics rabbitmq_management_agent.rates_mode

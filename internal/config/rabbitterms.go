@@ -246,6 +246,14 @@ func (w *termWriter) writeValue(path, key string, t erlterm.Term) bool {
 		if !empty {
 			w.refuse(path, t, "warren has no static shovels; declare them as parameters in a definitions file")
 		}
+	case path == "rabbit.trace_vhosts":
+		if !empty {
+			w.refuse(path, t, "turn tracing on with warren ctl trace_on")
+		}
+	case path == "rabbit.default_consumer_prefetch":
+		if !tagged || value.Text != "0" {
+			w.refuse(path, t, "warren has no default for the prefetch count; let consumers call basic.qos")
+		}
 	case empty && (strings.HasPrefix(path, "rabbit.log") || strings.HasSuffix(path, "_opts") || strings.HasSuffix(path, "ssl_options")):
 		// It says nothing. The example file of RabbitMQ has such lists, with all items in comments.
 	default:

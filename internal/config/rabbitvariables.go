@@ -53,7 +53,7 @@ func (f *rabbitFiles) readEnvFile() error {
 		return err
 	}
 	f.envFile = map[string]shellVariable{}
-	for i, line := range strings.Split(strings.TrimPrefix(text, byteOrderMark), "\n") {
+	for i, line := range strings.Split(strings.TrimPrefix(withNewlines(text), byteOrderMark), "\n") {
 		place, line := fmt.Sprintf("%s:%d", name, i+1), strings.TrimSpace(line)
 		if m := shellAssignment.FindStringSubmatch(line); m != nil {
 			f.envFile[strings.TrimPrefix(m[1], rabbitPrefix)] = f.shellVariable(place, m[2])
