@@ -5,7 +5,6 @@ import (
 	"context"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"syscall"
 
 	"github.com/warrenmq/warren/internal/cli"
@@ -13,6 +12,7 @@ import (
 )
 
 func main() {
+	enterContainer(os.Args)
 	// A reader that went away (warren consume q | head) is an error of the write
 	// and not the end of the process, so that commands can leave a broker tidy.
 	// It must not end the context either: sockets raise the signal too.
@@ -27,16 +27,4 @@ func main() {
 	}
 	ctx = serve.WithHangup(ctx, hangup, func() { signal.Reset(syscall.SIGHUP) })
 	os.Exit(cli.Run(ctx, arguments(os.Args), os.Stdin, os.Stdout, os.Stderr))
-}
-
-// arguments are those after the program's name. The container image has this program under the
-// names of RabbitMQ's, too, because health checks and scripts call them.
-func arguments(all []string) []string {
-	switch filepath.Base(all[0]) {
-	case "rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-queues", "rabbitmq-streams", "rabbitmq-upgrade":
-		return append([]string{"ctl"}, all[1:]...)
-	case "rabbitmq-plugins":
-		return append([]string{"ctl", "plugins"}, all[1:]...)
-	}
-	return all[1:]
 }

@@ -22,7 +22,7 @@ type Server struct {
 	Code           chan int
 }
 
-var startLine = regexp.MustCompile(`^WarrenMQ (\S+) listening on (.*) \((memory only: nothing survives a restart|data in [^)]*)\)(.*)\n$`)
+var startLine = regexp.MustCompile(`^WarrenMQ (\S+) listening on (.*) \((memory only: nothing survives a restart|data in [^)]*)\)(.*)\nServer startup complete; clients can connect\.\n$`)
 
 // StartServer runs a Server until the test ends. It keeps its data in memory unless args
 // say otherwise. StartServer returns once the start line has been printed.

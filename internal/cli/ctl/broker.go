@@ -91,7 +91,7 @@ func brokerVerbs() []Verb {
 			return c.say("the name of the cluster is now %s", c.arg(0))
 		}},
 	}
-	return append(slices.Concat(all, runtimeVerbs(), countVerbs()), eventsVerb())
+	return append(slices.Concat(all, appVerbs(), runtimeVerbs(), countVerbs()), eventsVerb())
 }
 
 // line writes a line of data.

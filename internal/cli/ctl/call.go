@@ -12,6 +12,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/connect"
+	"github.com/warrenmq/warren/internal/cli/local"
 	"github.com/warrenmq/warren/internal/mgmtclient"
 )
 
@@ -24,6 +25,9 @@ type call struct {
 	vhost  string
 	args   []string
 	output *output
+	socket *local.Transport
+	// asRabbit: the program was called by the name of one of RabbitMQ's tools.
+	asRabbit bool
 }
 
 func (c *call) ctx() context.Context { return c.cmd.Context() }

@@ -24,6 +24,7 @@ type options struct {
 	api    connect.API
 	vhost  string
 	node   string // the name of an Erlang node
+	script string // the name of RabbitMQ's tool by which the program was called
 	output output
 }
 
@@ -38,7 +39,10 @@ management API of WarrenMQ or RabbitMQ, and needs neither Erlang nor a cookie.
 
 Set the address of the API with --api or $WARREN_API. By default, it is the usual port on
 the host of the AMQP URL. The user, password and virtual host also come from the AMQP URL,
-unless you set them with --api or -p.`,
+unless you set them with --api or -p.
+
+Beside a WarrenMQ, as the broker's user, it needs no password: without an AMQP URL it uses
+the broker's local socket.`,
 		Example: `  warren ctl status
   warren ctl list_queues name messages consumers
   warren ctl add_user anna secret
@@ -102,10 +106,10 @@ func (o *options) addFlags(cmd *cobra.Command) {
 	f.StringVarP(&o.vhost, "vhost", "p", "", "virtual host (default that of --url)")
 	o.output.addFlags(f)
 	f.StringVarP(&o.node, "node", "n", "", "`NAME@HOST`: use the broker on this host; without a host, the one on this machine")
+	f.StringVar(&o.script, "script-name", "", "")
 	// These have no meaning without Erlang, but are in many scripts.
 	f.BoolP("longnames", "l", false, "")
 	f.String("erlang-cookie", "", "")
-	f.String("script-name", "", "")
 	f.Bool("print-stacktrace", false, "")
 	for _, name := range []string{"longnames", "erlang-cookie", "script-name", "print-stacktrace"} {
 		_ = f.MarkHidden(name) // fails only if there is no such flag
@@ -187,14 +191,14 @@ func (o *options) run(cmd *cobra.Command, v *Verb, args []string) error {
 	if err := o.output.check(cmd); err != nil {
 		return err
 	}
-	c := &call{cmd: cmd, args: args, vhost: o.vhost, output: &o.output, to: &o.to}
+	c := &call{cmd: cmd, args: args, vhost: o.vhost, output: &o.output, to: &o.to, asRabbit: o.asRabbit()}
 	if !v.local {
 		api, uri, err := o.api.AlwaysClient(cmd, &o.to)
 		if err != nil {
 			return err
 		}
 		defer api.Close()
-		c.api, c.user = api, uri.Username
+		c.api, c.user, c.socket = api, uri.Username, o.preferSocket(cmd, api)
 		if !cmd.Flags().Changed("vhost") {
 			c.vhost = uri.Vhost
 		}

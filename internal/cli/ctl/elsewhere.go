@@ -7,7 +7,7 @@ import "strings"
 func Elsewhere() map[string]string {
 	all := map[string]string{}
 	for _, group := range []struct{ why, verbs string }{
-		{"the service manager starts and stops the broker: systemctl stop, or SIGTERM to warren serve", "shutdown start_app stop stop_app"},
+		{"the service manager starts and stops the broker: systemctl stop, or SIGTERM to warren serve", "shutdown stop"},
 		{"stop the broker and delete its data directory", "reset force_reset"},
 
 		{"warren cluster add brings a node into a cluster", "join_cluster"},

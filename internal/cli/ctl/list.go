@@ -149,6 +149,9 @@ func (c *call) print(columns []column, objects []mgmtclient.Object) error {
 			if column.json && c.output.formatter != "json" {
 				row[i] = compact(row[i])
 			}
+			if column.name == "client_properties" && c.asRabbit && c.output.formatter != "json" {
+				row[i] = erlangTerm(row[i])
+			}
 		}
 		t.rows = append(t.rows, row)
 	}

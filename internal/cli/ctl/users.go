@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/internal/auth"
+	"github.com/warrenmq/warren/internal/cli/local"
 	"github.com/warrenmq/warren/internal/cli/stdio"
 	"github.com/warrenmq/warren/internal/mgmtclient"
 )
@@ -149,7 +150,7 @@ func authenticateUser(c *call) error {
 	if err != nil {
 		return err
 	}
-	err = c.api.As(c.arg(0), password).Send(c.ctx(), mgmtclient.Request{Method: http.MethodGet, Path: path("whoami")}, nil)
+	err = c.api.As(c.arg(0), password).Send(local.WithLogin(c.ctx()), mgmtclient.Request{Method: http.MethodGet, Path: path("whoami")}, nil)
 	var answer *mgmtclient.StatusError
 	switch {
 	case errors.As(err, &answer) && answer.Code == http.StatusUnauthorized && !strings.Contains(answer.Reason, "Not management user"):

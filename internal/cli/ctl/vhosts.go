@@ -91,7 +91,14 @@ func addVHost(c *call) error {
 	if err := c.put(path("vhosts", c.arg(0)), body); err != nil {
 		return err
 	}
-	return c.say("virtual host %s added; only %s has permissions there: see warren ctl set_permissions --help", c.arg(0), c.user)
+	user, err := c.actingUser()
+	if err != nil {
+		return err
+	}
+	if user == "" {
+		return c.say("virtual host %s added; nobody has permissions there: see warren ctl set_permissions --help", c.arg(0))
+	}
+	return c.say("virtual host %s added; only %s has permissions there: see warren ctl set_permissions --help", c.arg(0), user)
 }
 
 // setMetadata sets the members whose flags were given.

@@ -56,7 +56,7 @@ type clusterServer struct {
 }
 
 // serveCluster runs a node of a cluster until ctx ends or the node cannot go on.
-func serveCluster(ctx context.Context, c *config.Config, open *listeners, p *process, logger *slog.Logger, stdout io.Writer) error {
+func serveCluster(ctx context.Context, c *config.Config, open *listeners, p *process, logger *slog.Logger, stdout io.Writer, ready func()) error {
 	s := &clusterServer{c: c, open: open, process: p, logger: logger}
 	if err := s.start(ctx); err != nil {
 		open.close()
@@ -71,12 +71,13 @@ func serveCluster(ctx context.Context, c *config.Config, open *listeners, p *pro
 		reload = s.reloadCertificates
 	}
 	go handleHangup(ctx, reload, p.log, logger)
-	fmt.Fprintf(stdout, "WarrenMQ %s listening on %s (%s, node %s of the cluster %s)%s\n", version.Number(), open.amqpText(), where(c),
-		c.Cluster.Node, strings.Join(slices.Sorted(maps.Keys(c.Cluster.Nodes)), ", "), open.moreText())
+	fmt.Fprintf(stdout, "WarrenMQ %s listening on %s (%s, node %s of the cluster %s)%s\n%s", version.Number(), open.amqpText(), where(c),
+		c.Cluster.Node, strings.Join(slices.Sorted(maps.Keys(c.Cluster.Nodes)), ", "), open.moreText(), open.readyText())
 	manager := findSupervisor(logger)
 	defer manager.close()
 	manager.tell("READY=1")
 	logger.Info("Server startup complete")
+	ready()
 	watched, endWatching := context.WithCancel(context.WithoutCancel(ctx))
 	defer endWatching()
 	go manager.feedWatchdog(watched, watchdogInterval(), func(context.Context) error {
@@ -94,7 +95,7 @@ func serveCluster(ctx context.Context, c *config.Config, open *listeners, p *pro
 			err = s.lead(ctx, lead)
 		}
 	}
-	manager.tell("STOPPING=1")
+	tellStopping(ctx, manager)
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 		err = nil
 	}
@@ -201,6 +202,7 @@ func (s *clusterServer) lead(ctx context.Context, lead *cluster.Lead) error {
 	open := *s.open
 	open.each(func(port string, l net.Listener) net.Listener { return lead.Listener(port, l.Addr()) })
 	failed := open.serve(b)
+	defer open.serveOperators(b, s.logger)()
 	s.logger.Info("cluster: the broker is ready", "node", s.c.Cluster.Node, "after", time.Since(began))
 	s.broker.Store(b)
 	defer s.broker.Store(nil)
@@ -238,7 +240,7 @@ func (s *clusterServer) handOver(ctx context.Context, b *broker.Broker) {
 
 // each replaces every listener by what f returns. f receives a name that is the same on all nodes.
 func (o *listeners) each(f func(port string, l net.Listener) net.Listener) {
-	for name, all := range map[string]*[]net.Listener{"amqp": &o.amqp, "amqps": &o.amqps, "http": &o.http, "https": &o.https, "metrics": &o.metrics} {
+	for name, all := range map[string]*[]net.Listener{"amqp": &o.amqp, "amqps": &o.amqps, "http": &o.http, "https": &o.https, "metrics": &o.metrics, "metricss": &o.metricsTLS, "local": &o.local} {
 		*all = slices.Clone(*all)
 		for i, l := range *all {
 			(*all)[i] = f(name+strconv.Itoa(i), l)

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -33,7 +34,7 @@ func TestHangupOfFollower(t *testing.T) {
 	defer end()
 	out, stdout := io.Pipe()
 	ended := make(chan error, 1)
-	go func() { ended <- serve(ctx, c, stdout, io.Discard) }()
+	go func() { ended <- serve(ctx, c, func(*slog.Logger) {}, stdout, io.Discard) }()
 	if line, err := bufio.NewReader(out).ReadString('\n'); err != nil || !strings.Contains(line, "node a of the cluster") {
 		t.Fatalf("%q, %v", line, err)
 	}

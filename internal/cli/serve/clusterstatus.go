@@ -66,7 +66,7 @@ func (s *clusterSettings) load(cmd *cobra.Command, aboutOne bool) (*config.Confi
 	if !aboutOne && !known && s.file == "" && os.Getenv(config.FileEnv) == "" && os.Getenv("WARREN_CLUSTER_NODE") == "" {
 		given["cluster-node"] = firstNode(nodes) // it does not matter here
 	}
-	c, err := config.Load(config.Sources{File: s.file, Getenv: os.LookupEnv, Flags: given})
+	c, err := config.Load(config.Sources{RabbitDir: rabbitDir(), File: s.file, Getenv: os.LookupEnv, Flags: given})
 	if err == nil && !c.Cluster.On() {
 		err = errors.New("there is no cluster in the configuration: give the node's file with --config, or its nodes with --cluster")
 	}

@@ -14,13 +14,16 @@ import (
 
 // listeners are the open sockets of each service.
 type listeners struct {
-	amqp, amqps, http, https, metrics []net.Listener
-	busy                              []string // default addresses of the management API that are already in use
+	amqp, amqps, http, https, metrics, metricsTLS []net.Listener
+	prefix                                        string         // of the paths of the management API
+	local                                         []net.Listener // what comes from the local socket, see app
+	busy                                          []string       // default addresses of the management API that are already in use
+	noMetrics                                     error          // why the default address of the metrics is not open
 }
 
 // openListeners opens all addresses, or none if one fails.
 func openListeners(ctx context.Context, c *config.Config) (*listeners, error) {
-	var o listeners
+	o := listeners{prefix: c.HTTP.PathPrefix}
 	passed, err := passedSockets()
 	if err != nil {
 		return nil, err
@@ -37,6 +40,12 @@ func openListeners(ctx context.Context, c *config.Config) (*listeners, error) {
 	}
 	if err == nil && c.Metrics != "" {
 		o.metrics, err = listen(ctx, passed, []string{c.Metrics}, "--metrics")
+		if err != nil && !c.Named("metrics") { // the image's default, in a network that it shares
+			o.noMetrics, err = err, nil
+		}
+	}
+	if err == nil && c.TLS.Metrics != "" {
+		o.metricsTLS, err = listen(ctx, passed, []string{c.TLS.Metrics}, "--tls-metrics")
 	}
 	if err == nil {
 		err = passed.unused()
@@ -112,11 +121,11 @@ func listenError(err error, flag string) error {
 // serve makes the broker accept connections. The channel has room for the final error of
 // each listener.
 func (o *listeners) serve(b *broker.Broker) chan error {
-	ended := make(chan error, len(o.amqp)+len(o.amqps)+len(o.http)+len(o.https)+len(o.metrics))
+	ended := make(chan error, len(o.amqp)+len(o.amqps)+len(o.http)+len(o.https)+len(o.metrics)+len(o.metricsTLS))
 	for _, s := range []struct {
 		listeners []net.Listener
 		serve     func(net.Listener) error
-	}{{o.amqp, b.Serve}, {o.amqps, b.ServeTLS}, {o.http, b.ServeManagement}, {o.https, b.ServeManagementTLS}, {o.metrics, b.ServeMetrics}} {
+	}{{o.amqp, b.Serve}, {o.amqps, b.ServeTLS}, {o.http, b.ServeManagement}, {o.https, b.ServeManagementTLS}, {o.metrics, b.ServeMetrics}, {o.metricsTLS, b.ServeMetricsTLS}} {
 		for _, l := range s.listeners {
 			go func() { ended <- s.serve(l) }()
 		}
@@ -126,7 +135,7 @@ func (o *listeners) serve(b *broker.Broker) chan error {
 
 // close closes listeners that have not accepted any connections yet.
 func (o *listeners) close() {
-	for _, all := range [][]net.Listener{o.amqp, o.amqps, o.http, o.https, o.metrics} {
+	for _, all := range [][]net.Listener{o.amqp, o.amqps, o.http, o.https, o.metrics, o.metricsTLS} {
 		closeAll(all)
 	}
 }
@@ -149,10 +158,13 @@ func (o *listeners) amqpText() string {
 func (o *listeners) moreText() string {
 	text := ""
 	if len(o.http) > 0 {
-		text = ", web page and management API on http://" + addresses(o.http)
+		text = ", web page and management API on http://" + addresses(o.http) + o.prefix
 	}
 	if len(o.metrics) > 0 {
 		text += ", metrics on http://" + addresses(o.metrics) + "/metrics"
+	}
+	if o.noMetrics != nil {
+		text += ", no port for metrics: " + o.noMetrics.Error()
 	}
 	if len(o.busy) > 0 {
 		text += ", no management API: " + strings.Join(o.busy, " and ") + " is already in use (choose another address with --management, or off)"
@@ -162,7 +174,10 @@ func (o *listeners) moreText() string {
 		secure = append(secure, "amqps://"+addresses(o.amqps))
 	}
 	if len(o.https) > 0 {
-		secure = append(secure, "https://"+addresses(o.https)+"/api")
+		secure = append(secure, "https://"+addresses(o.https)+o.prefix+"/api")
+	}
+	if len(o.metricsTLS) > 0 {
+		secure = append(secure, "https://"+addresses(o.metricsTLS)+"/metrics")
 	}
 	if len(secure) > 0 {
 		text += ", with TLS on " + strings.Join(secure, " and ")

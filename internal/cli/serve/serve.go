@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/internal/certificate"
 	"github.com/warrenmq/warren/internal/cli/command"
+	"github.com/warrenmq/warren/internal/cli/local"
 	"github.com/warrenmq/warren/internal/config"
 	"github.com/warrenmq/warren/internal/definitions"
 	"github.com/warrenmq/warren/internal/seglog"
@@ -62,14 +64,18 @@ broker has the user guest with the password guest, who can only log in from this
 		Args:        command.NoArgs,
 		Annotations: map[string]string{ignoresHangup: ""},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := config.Load(config.Sources{File: file, Getenv: os.LookupEnv, Env: os.Environ(), Flags: givenSettings(cmd)})
+			c, err := config.Load(config.Sources{File: file, Getenv: os.LookupEnv, Env: os.Environ(), RabbitDir: rabbitDir(), Flags: givenSettings(cmd)})
 			if err != nil {
 				return &command.UsageError{Text: err.Error()}
+			}
+			prepare := func(*slog.Logger) {}
+			if local.InImage() {
+				prepare = fitImage(c, mountedVolumes(), cmd.Flags().Changed("data") || os.Getenv("WARREN_DATA") != "")
 			}
 			if print {
 				return c.Print(cmd.OutOrStdout())
 			}
-			return serve(cmd.Context(), c, cmd.OutOrStdout(), cmd.ErrOrStderr())
+			return serve(cmd.Context(), c, prepare, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
 	cmd.Flags().SortFlags = false
@@ -130,7 +136,7 @@ func givenSettings(cmd *cobra.Command) map[string][]string {
 }
 
 // serve runs a broker until ctx ends or a listener fails.
-func serve(ctx context.Context, c *config.Config, stdout, stderr io.Writer) error {
+func serve(ctx context.Context, c *config.Config, prepare func(*slog.Logger), stdout, stderr io.Writer) error {
 	tended, cancelTending := context.WithCancel(ctx)
 	defer cancelTending()
 	p := &process{}
@@ -153,13 +159,23 @@ func serve(ctx context.Context, c *config.Config, stdout, stderr io.Writer) erro
 	for _, s := range c.Ignored {
 		logger.Warn("this setting has no effect", "place", s.Place, "setting", s.Key, "reason", s.Reason)
 	}
+	prepare(logger)
 	open, err := openListeners(ctx, c)
 	if err != nil {
 		return err
 	}
-	if c.Cluster.On() {
-		return serveCluster(ctx, c, open, p, logger, stdout)
-	}
+	a := &app{c: c, logger: logger, serve: func(ctx context.Context, open *listeners, ready func()) error {
+		if c.Cluster.On() {
+			return serveCluster(ctx, c, open, p, logger, stdout, ready)
+		}
+		return serveAlone(ctx, c, open, p, logger, stdout, ready)
+	}}
+	return a.run(ctx, open)
+}
+
+// serveAlone runs a broker that is not in a cluster.
+func serveAlone(ctx context.Context, c *config.Config, open *listeners, p *process, logger *slog.Logger, stdout io.Writer, ready func()) error {
+	p.configure(c)
 	if err := refuseNode(c.Data); err != nil {
 		open.close()
 		return err
@@ -175,11 +191,13 @@ func serve(ctx context.Context, c *config.Config, stdout, stderr io.Writer) erro
 	if c.TLS.On() {
 		reload = b.ReloadCertificates
 	}
-	go handleHangup(tended, reload, p.log, logger)
+	go handleHangup(ctx, reload, p.log, logger)
 	failed := open.serve(b)
-	fmt.Fprintf(stdout, "WarrenMQ %s listening on %s (%s)%s\n", version.Number(), open.amqpText(), where(c), open.moreText())
+	defer open.serveOperators(b, logger)()
+	fmt.Fprintf(stdout, "WarrenMQ %s listening on %s (%s)%s\n%s", version.Number(), open.amqpText(), where(c), open.moreText(), open.readyText())
 	manager.tell("READY=1")
-	logger.Info("Server startup complete") // RabbitMQ's words, which Testcontainers and scripts wait for
+	logger.Info("Server startup complete")
+	ready()
 	watched, endWatching := context.WithCancel(context.WithoutCancel(ctx))
 	defer endWatching()
 	go manager.feedWatchdog(watched, watchdogInterval(), func(asked context.Context) error {
@@ -199,7 +217,7 @@ func serve(ctx context.Context, c *config.Config, stdout, stderr io.Writer) erro
 		err = fmt.Errorf("the data directory %s has failed, so the broker has stopped; everything that was confirmed is on the disk: %w", c.Data, b.Err())
 		logger.Error("stopping because the data directory has failed", "data", c.Data, "error", b.Err())
 	}
-	manager.tell("STOPPING=1")
+	tellStopping(ctx, manager)
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
 	switch shutdownErr := b.Shutdown(drain); {
@@ -260,6 +278,7 @@ func openError(dir string, err error) error {
 		if uid := os.Getuid(); uid >= 0 { // there is none on Windows
 			hint += fmt.Sprintf(": run 'chown -R %d %s' as root", uid, dir)
 		}
+		hint = cmp.Or(volumeHint(dir), hint)
 	}
 	return fmt.Errorf("the data directory %s cannot be used: %s%s", dir, plainOpen(dir, err), hint)
 }
