@@ -10,7 +10,7 @@ import (
 )
 
 // writeBill writes the bill of materials of all binaries. It says what their build information
-// says, which "go version -m warren" prints.
+// says, which "go version -m warren" prints, and names the shell of the image.
 func (r *release) writeBill() error {
 	bom := cyclonedx.NewBOM()
 	self := cyclonedx.Component{
@@ -36,6 +36,7 @@ func (r *release) writeBill() error {
 		})
 		uses = append(uses, ref)
 	}
+	components = append(components, shellComponents(r.shells)...)
 	bom.Components = &components
 	bom.Dependencies = &[]cyclonedx.Dependency{{Ref: "warren", Dependencies: &uses}}
 	id := sha256.Sum256(fmt.Appendf(nil, "%s %v", r.version, uses))

@@ -30,6 +30,7 @@ type release struct {
 	notices []byte    // licences of everything in the binaries
 	share   []file    // what all archives and packages contain besides the binary
 	modules modules
+	shells  []string // architectures for which the image has busybox
 }
 
 // binary is the program for one platform.
@@ -46,7 +47,7 @@ func (r *release) build(ctx context.Context, targets []platform, key *signer) er
 	var binaries []*binary
 	for _, p := range targets {
 		fmt.Fprintln(r.stdout, "building", p)
-		b, err := r.compile(ctx, p)
+		b, err := r.compile(ctx, p, "-buildvcs=true")
 		if err != nil {
 			return err
 		}
@@ -72,7 +73,7 @@ func (r *release) build(ctx context.Context, targets []platform, key *signer) er
 			}
 		}
 	}
-	if err := r.writeImage(binaries); err != nil {
+	if err := r.writeImages(ctx, binaries); err != nil {
 		return fmt.Errorf("image: %w", err)
 	}
 	if err := r.writeChart(); err != nil {
@@ -114,12 +115,12 @@ func (r *release) readCommit(ctx context.Context) error {
 }
 
 // compile builds a static binary that depends on nothing but the source and the version of Go.
-func (r *release) compile(ctx context.Context, p platform) (*binary, error) {
+func (r *release) compile(ctx context.Context, p platform, stamp string) (*binary, error) {
 	b := &binary{platform: p, path: filepath.Join(r.work, p.os+"_"+p.arch, "warren")}
 	if p.os == "windows" {
 		b.path += ".exe"
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=true", "-pgo=cmd/warren/warren.pgo", "-ldflags=-s -w -buildid=", "-o", b.path, "./cmd/warren")
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", stamp, "-pgo=cmd/warren/warren.pgo", "-ldflags=-s -w -buildid=", "-o", b.path, "./cmd/warren")
 	cmd.Dir = r.source
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+p.os, "GOARCH="+p.arch,
 		"GOFLAGS=", "GOWORK=off", "GOEXPERIMENT=", "GOAMD64=v1", "GOARM64=v8.0")

@@ -4,7 +4,7 @@
 #   tools/release/check.sh RELEASE NEXT
 #
 # RELEASE and NEXT are directories that tools/release has made; NEXT has the same version with a higher
-# revision. It takes root on a Debian machine with systemd, rpm and python3. The packages are installed
+# revision. It takes root on a Debian machine with systemd, rpm, python3 and Go. The packages are installed
 # into a copy of this system that exists in memory only, in namespaces of its own, and is gone at the end.
 #
 # The rpm is installed by Debian's rpm, without its dependencies: there is no Fedora here.
@@ -18,9 +18,11 @@ if [ "${1:-}" != inside ]; then
   [ $# = 2 ] && [ "$(id -u)" = 0 ] || { sed -n '2,/^set/{/^#/p}' "$0" >&2; exit 2; }
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
-  for what in deb rpm image; do
+  for what in deb rpm; do
     unshare --mount --net --pid --fork --kill-child --propagation private "$here/check.sh" inside "$what" "$work" "$(realpath "$1")" "$(realpath "$2")"
   done
+  WARREN_TEST_IMAGE=$(realpath "$1"/warren_*_image.tar) go -C "$here" test -count=1 -run 'TestCompose' .
+  say 'image: ok'
   exit
 fi
 
@@ -59,7 +61,7 @@ start() {
   local command
   command=$(sed -n 's/^ExecStart=//p' "$root/usr/lib/systemd/system/warren.service")
   : >"$notified"
-  in_root install -d -o warren -g warren -m 700 /var/lib/warren
+  in_root install -d -o warren -g warren -m 700 /var/lib/warren /run/warren
   # shellcheck disable=SC2086 # the unit quotes nothing
   chroot --userspec=warren:warren "$root" /usr/bin/env -i NOTIFY_SOCKET=/run/notify WATCHDOG_USEC=1000000 $command >"$log" 2>&1 &
   broker=$!
@@ -92,6 +94,8 @@ package() {
   same "$(stat -c %a "$root/etc/warren/warren.toml")" 640
   [ -s "$root/usr/share/man/man1/warren-serve.1.gz" ] || fail 'there is no manual'
   start
+  same "$(in_root warren ctl --silent list_vhosts name)" /
+  [ -S "$(echo "$root"/run/warren/*)" ] || fail 'there is no local socket'
   in_root warren declare queue orders
   seq 100 | in_root warren publish -q orders
   echo '# a change by hand' >>"$root/etc/warren/warren.toml"
@@ -106,51 +110,5 @@ package() {
   [ -s "$root/var/lib/warren/MANIFEST" ] || fail 'the data went with the package'
 }
 
-image() {
-  mkdir "$work/layout"
-  tar -xf "$release"/warren_*_image.tar -C "$work/layout"
-  # What a container runtime does: follow the index to the image of this architecture, and take its layer and configuration.
-  python3 - "$work/layout" >"$work/image" <<'PY'
-import hashlib, json, sys
-layout = sys.argv[1]
-def blob(d):
-    name = layout + "/blobs/sha256/" + d["digest"].split(":")[1]
-    data = open(name, "rb").read()
-    assert hashlib.sha256(data).hexdigest() == d["digest"].split(":")[1] and len(data) == d["size"], d
-    return name, data
-top = json.load(open(layout + "/index.json"))
-index = json.loads(blob(top["manifests"][0])[1])
-manifest = json.loads(blob(next(m for m in index["manifests"] if m["platform"]["architecture"] == "amd64"))[1])
-config = json.loads(blob(manifest["config"])[1])["config"]
-print(blob(manifest["layers"][0])[0])
-print(config["User"])
-print(*config["Env"])
-print(*config["Entrypoint"], *config["Cmd"])
-print(*config["Healthcheck"]["Test"][1:])
-PY
-  { read -r layer; read -r user; read -r -a environment; read -r -a command; read -r -a health; } <"$work/image"
-  tar -xzf "$layer" -C "$root"
-  echo 127.0.0.1 localhost >"$root/etc/hosts" # as every container runtime does
-  local chroot
-  chroot=$(command -v chroot) # the PATH of the image is another
-  run() { chroot --userspec="$user" "$root" "$@"; }
-  env -i "${environment[@]}" RABBITMQ_DEFAULT_USER=anna RABBITMQ_DEFAULT_PASS=secret "$chroot" --userspec="$user" "$root" "${command[@]}" >"$log" 2>&1 &
-  broker=$!
-  for _ in $(seq 3000); do
-    if grep -q 'Server startup complete' "$log"; then break; fi
-    kill -0 "$broker" || fail 'the broker ended'
-    sleep 0.1
-  done
-  run "${health[@]}"
-  run /usr/bin/rabbitmq-diagnostics -q ping
-  run /usr/bin/warren declare queue orders --url amqp://anna:secret@localhost
-  if run /usr/bin/warren declare queue orders --url amqp://guest:guest@localhost 2>/dev/null; then fail 'guest is still there'; fi
-  kill -TERM "$broker"
-  wait "$broker" || fail "the broker ended with $?, want 0"
-}
-
-case $what in
-image) image ;;
-*) package ;;
-esac
+package
 say "$what: ok"

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 )
 
 func main() {
@@ -36,6 +37,7 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	only := flags.String("only", "", "platforms to build, such as linux/amd64,linux/arm64 (default all)")
 	revision := flags.String("revision", "1", "`NUMBER` of this packaging of the same version, in the deb and the rpm")
 	maintainer := flags.String("maintainer", "", "`NAME <ADDRESS>` that the deb and the rpm name (default the committer)")
+	layers := flags.Bool("layers", false, "write only the files of the image, for the one platform of --only; the Dockerfile uses this")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -48,6 +50,9 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	targets, err := choose(*only)
 	if err != nil {
 		return err
+	}
+	if *layers && (len(targets) != 1 || targets[0].os != "linux") {
+		return errors.New("--layers needs one platform of Linux in --only")
 	}
 	var key *signer
 	if *keyFile != "" {
@@ -67,7 +72,13 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 		return err
 	}
 	defer os.RemoveAll(r.work)
-	if err := r.build(ctx, targets, key); err != nil {
+	if *layers {
+		r.time = time.Now().Truncate(time.Second)
+		err = r.buildLayers(ctx, targets[0])
+	} else {
+		err = r.build(ctx, targets, key)
+	}
+	if err != nil {
 		return err
 	}
 	if err := os.Chmod(r.out, 0o755); err != nil {
