@@ -9,8 +9,13 @@ services:
     ports:
       - "5672:5672" # AMQP
       - "127.0.0.1:15672:15672" # web page and management API
+      - "127.0.0.1:15692:15692" # metrics
     volumes:
-      - warren:/var/lib/warren
+      - warren:/var/lib/warren # /var/lib/rabbitmq works, too
+    healthcheck:
+      test: [CMD, rabbitmq-diagnostics, -q, check_running]
+      interval: 10s
+      start_period: 1m
     restart: unless-stopped
     stop_grace_period: 90s
 volumes:
