@@ -18,7 +18,9 @@ func TestClusterSocket(t *testing.T) {
 		return ctl("a", "list_users") == outcome{}
 	})
 	lists := func(node string) {
-		eventually(t, node+" lists the queue", func() bool { return strings.HasPrefix(ctl(node, "list_queues", "name", "messages").stdout, "before\t1") })
+		eventually(t, node+" lists the queue", func() bool {
+			return strings.HasPrefix(ctl(node, "list_queues", "name", "messages").stdout, "before\t1")
+		})
 	}
 	for node := range c.up {
 		lists(node)
