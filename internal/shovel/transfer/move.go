@@ -39,18 +39,18 @@ func (w *worker) move(ctx context.Context) error {
 	if t.notOwn && intoMemory {
 		return w.refuse()
 	}
-	queue, ready := w.spec.Source.Queue, 0
+	queue, ready, autoDelete := w.spec.Source.Queue, 0, false
 	if w.spec.Source.HasExchange {
 		err = w.private.bind(&w.spec.Source)
 		queue = w.private.name
-	} else {
-		ready, err = declare(source.Connection, queue, &w.spec.Source)
+	} else if ready, err = declare(source.Connection, queue, &w.spec.Source); err == nil {
+		autoDelete, _ = mover.AutoDeletes(source.Channel, queue) // if that is not known, it may be a stream, which cannot be polled
 	}
 	if err != nil {
 		return fmt.Errorf("failed to set up topology: %w", err)
 	}
 	p := &mover.Pipe{
-		Source: source.Connection, Queue: queue, ConsumerTag: w.spec.ConsumerName, Arguments: table(w.spec.ConsumerArgs), Window: w.spec.Prefetch,
+		Source: source.Connection, Queue: queue, Poll: autoDelete, ConsumerTag: w.spec.ConsumerName, Arguments: table(w.spec.ConsumerArgs), Window: w.spec.Prefetch,
 		Most: w.begin(source, ready), AckFirst: w.spec.Ack == shovel.NoAck, Hold: w.host.Hold, Progress: &w.progress, Target: t.open, Drop: w.drop,
 		Stalled: func(why error, since time.Duration) error { return w.stalled(ctx, why, since) },
 		Copy:    func(d *amqp.Delivery) (mover.Copy, error) { return w.copyOf(d, source.uri, w.target.uri), nil },

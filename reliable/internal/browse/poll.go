@@ -2,35 +2,26 @@ package browse
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/warrenmq/warren/internal/mover"
 	"github.com/warrenmq/warren/reliable/internal/ending"
 	"github.com/warrenmq/warren/reliable/internal/link"
 )
 
 // outlastsConsumers reports whether the queue is certain not to be auto-delete. Such a queue would go,
 // with all its messages, when the walk cancels its consumer.
-//
-// AMQP only tells that in the refusal of a declaration. This one is always refused, also if the queue
-// has just been deleted, because there are no auto-delete quorum queues.
 func outlastsConsumers(ctx context.Context, conn *link.Conn, queue string) bool {
+	var is, known bool
 	err := ending.Await(ctx, func() error {
-		ch, err := conn.Channel()
-		if err != nil {
-			return err
-		}
-		defer ch.Close() // the server has closed it
-		_, err = ch.QueueDeclare(queue, true, true, false, false, amqp.Table{"x-queue-type": "quorum"})
-		return err
+		is, known = mover.AutoDeletes(conn.Channel, queue)
+		return nil
 	}, nil)
-	refusal, ok := errors.AsType[*amqp.Error](err)
-	return ok && strings.HasPrefix(refusal.Reason, "PRECONDITION_FAILED - inequivalent arg 'auto_delete'")
+	return err == nil && known && !is
 }
 
 // poll takes the messages with basic.get, which costs a round trip for each.
