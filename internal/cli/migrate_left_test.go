@@ -273,7 +273,7 @@ func TestMigrateDryRunChangesNothing(t *testing.T) {
 	peer.queue("orders", amqp.Table{"x-queue-type": "quorum", "x-delivery-limit": 1}, 3)
 	peer.queue("both", nil, 2)
 	ours.queue("both", nil, 3)
-	ours.put(mgmtclient.Path("policies", ours.vhost, "cut"), map[string]any{"pattern": "^orders$", "definition": map[string]int{"max-length": 1}})
+	ours.put(mgmtclient.Path("policies", ours.vhost, "cut"), map[string]any{"pattern": "^orders$", "definition": map[string]int{"max-length": 3}})
 	state := func() (all []any) {
 		for _, e := range []*migrationEnd{peer, ours} {
 			var definitions map[string]any

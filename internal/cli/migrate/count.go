@@ -38,6 +38,7 @@ func (p place) String() string {
 type stock struct {
 	place
 	stream, exclusive, autoDelete bool
+	ttlMs, expiresMs              int64 // message-ttl and expires, or never
 
 	ready, unacked, deadLettering int
 	waiting                       int // for a retry or for their key; in an exchange, for the end of their delay
@@ -144,6 +145,7 @@ func placeOf(row mgmtclient.Object) place {
 // stockOf reads a row of the list of queues. Whatever the total has besides the states that are known here counts as waiting.
 func stockOf(row mgmtclient.Object) stock {
 	q := stock{place: placeOf(row), stream: row.Text("type") == "stream", exclusive: row["exclusive"] == true, autoDelete: row["auto_delete"] == true}
+	q.ttlMs, q.expiresMs = timeLimit(row, "message-ttl"), timeLimit(row, "expires")
 	total, known := number(row, "messages")
 	q.ready, _ = number(row, "messages_ready")
 	q.unacked, _ = number(row, "messages_unacknowledged")

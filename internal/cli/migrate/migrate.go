@@ -22,6 +22,7 @@ type options struct {
 	dryRun      bool
 	follow      bool
 	allowMemory bool
+	allowExpiry bool
 	patience    time.Duration
 }
 
@@ -64,6 +65,7 @@ Exit status: 0 everything was moved, 1 something was left, 2 the command line is
 	f.BoolVar(&o.follow, "follow", false, "keep moving new messages until interrupted")
 	f.DurationVar(&o.patience, "patience", 30*time.Second, "how long to wait for room in a full queue of the target; with --follow there is no limit")
 	f.BoolVar(&o.allowMemory, "allow-memory-target", false, "move messages to a WarrenMQ without a data directory, which loses them when it stops")
+	f.BoolVar(&o.allowExpiry, "allow-expiry", false, "move messages to queues in which they expire sooner than at the source")
 	return cmd
 }
 

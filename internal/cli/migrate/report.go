@@ -36,6 +36,9 @@ func (m *migration) preview(out io.Writer) error {
 		if t.why != "" && movable > 0 {
 			movable, notes[0] = 0, fmt.Sprintf("%d would stay: %s", t.now.ready, t.why)
 		}
+		if t.now.heldKeys > 0 && t.now.waiting == 0 && movable > 0 { // such messages count as ready until a consumer asks for them
+			notes = append(notes, "some may stay, because dead letters hold their keys (redrive those before you move them, or release the keys)")
+		}
 		fmt.Fprintf(w, "%d\t  %s\n", movable, printable(t.String()+joinNotes(notes)))
 	}
 	return w.Flush()

@@ -135,6 +135,9 @@ func copyDefinitions(cmd *cobra.Command, o *options) error {
 	if err := dropUser(file, o.to.uri.Username); err != nil {
 		return err
 	}
+	if err := o.to.checkPolicies(ctx, o.vhost, file); err != nil {
+		return err
+	}
 	var parameters []struct{ Component, VHost, Name string }
 	_ = json.Unmarshal(file["parameters"], &parameters) // the target says what is wrong with them
 	for _, p := range parameters {

@@ -62,7 +62,7 @@ func (s *side) layout(ctx context.Context, vhost string) (*layout, error) {
 }
 
 // queuesWithLimits lists queues with the policies that apply to them. RabbitMQ shows those with its statistics, so if a
-// policy limits lengths, this waits until they are there.
+// policy limits lengths or times, this waits until they are there.
 func (s *side) queuesWithLimits(ctx context.Context, vhost string) ([]mgmtclient.Queue, error) {
 	queues, err := s.client.Queues(ctx, vhost)
 	if err != nil || s.warren || !s.mayLimitByPolicy(ctx, vhost) {
@@ -86,7 +86,8 @@ func (s *side) mayLimitByPolicy(ctx context.Context, vhost string) bool {
 	for _, kind := range []string{"policies", "operator-policies"} {
 		policies, err := s.client.Objects(ctx, inVHost(kind, vhost))
 		if err != nil || slices.ContainsFunc(policies, func(p mgmtclient.Object) bool {
-			return p.Member("definition.max-length") != nil || p.Member("definition.max-length-bytes") != nil
+			return p.Member("definition.max-length") != nil || p.Member("definition.max-length-bytes") != nil ||
+				p.Member("definition.message-ttl") != nil || p.Member("definition.expires") != nil
 		}) {
 			return true
 		}
@@ -115,7 +116,7 @@ func (o *options) whyNotInto(ctx context.Context, l *layout, q *stock) string {
 	case !o.to.extended && (deduplicates(there.Arguments) || deduplicates(there.Policy) || anyMayMatch(l.deduplicating, migrate.StandIn(q.name))):
 		return "the target removes duplicates on the way to this queue, and would not say which messages it has dropped"
 	}
-	return ""
+	return o.expiresSooner(q, there)
 }
 
 // deduplicates reads arguments, or the definition of a policy.
