@@ -46,7 +46,7 @@ func (x *examination) writeCommands() {
 func (x *examination) command(p Place) string {
 	q, first := x.queues[p], ""
 	if key, isNew := x.wanted[p][deadLetterKeyPolicy].(string); isNew {
-		first = x.suggest(p.VHost, "declare queue", key) + " && "
+		first = x.declareForDeadLetters(q, key) + " && "
 	}
 	definition := map[string]any{}
 	maps.Copy(definition, q.Policy)
@@ -55,8 +55,24 @@ func (x *examination) command(p Place) string {
 	if err != nil {
 		text = []byte("{}") // this cannot fail, because the values were read from JSON
 	}
-	return first + x.o.Broker.Command(p.VHost, "ctl set_policy", []string{"mend-" + p.Name, "^" + escapeRegexp(p.Name) + "$", string(text)},
+	return first + x.setPolicy(p, string(text))
+}
+
+func (x *examination) setPolicy(p Place, definition string) string {
+	return x.o.Broker.Command(p.VHost, "ctl set_policy", []string{"mend-" + p.Name, "^" + escapeRegexp(p.Name) + "$", definition},
 		"--priority=100", "--apply-to=queues")
+}
+
+// declareForDeadLetters returns the command that declares a queue for the dead letters of q. A policy that limits q may match
+// that queue too, and would drop them there. So it gets a policy of its own, whose only key has no effect without a limit.
+func (x *examination) declareForDeadLetters(q *rows.Queue, name string) string {
+	declare := x.suggest(q.VHost, "declare queue", name)
+	for _, key := range []string{"max-length", "max-length-bytes", "message-ttl", "expires"} {
+		if q.Policy[key] != nil {
+			return x.setPolicy(Place{q.VHost, name}, `{"overflow":"reject-publish"}`) + " && " + declare
+		}
+	}
+	return declare
 }
 
 // suggest returns a command about one queue or exchange.

@@ -48,7 +48,7 @@ func (x *examination) leadsNowhere(q *rows.Queue, exchange string) (why, mend st
 		if key == "" || x.queues[Place{q.VHost, key}] != nil {
 			return "", ""
 		}
-		return fmt.Sprintf("its dead letters go to queue %s, which does not exist", key), x.suggest(q.VHost, "declare queue", key)
+		return fmt.Sprintf("its dead letters go to queue %s, which does not exist", key), x.declareForDeadLetters(q, key)
 	}
 	p := Place{q.VHost, exchange}
 	e := x.exchanges[p]
@@ -65,7 +65,7 @@ func (x *examination) leadsNowhere(q *rows.Queue, exchange string) (why, mend st
 		}
 	}
 	return fmt.Sprintf("no queue is bound to its dead-letter exchange %s (%s) for them", exchange, e.Type),
-		x.suggest(q.VHost, "declare queue", q.Name+".dlq") + " && " + x.suggestBind(q.VHost, exchange, q.Name+".dlq", orAny(key, q.Name))
+		x.declareForDeadLetters(q, q.Name+".dlq") + " && " + x.suggestBind(q.VHost, exchange, q.Name+".dlq", orAny(key, q.Name))
 }
 
 func orAny(key, otherwise string) string {
