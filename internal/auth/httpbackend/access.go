@@ -3,7 +3,9 @@ package httpbackend
 import (
 	"context"
 	"net/url"
+	"sync/atomic"
 
+	"github.com/warrenmq/warren/internal/auth"
 	"github.com/warrenmq/warren/internal/core/exchange"
 	"github.com/warrenmq/warren/internal/rights"
 )
@@ -13,6 +15,7 @@ type grants struct {
 	b                *Backend
 	user, tags, peer string
 	impersonator     bool
+	again            atomic.Int64 // when the server may be asked again after a time-out, in Unix nanoseconds
 }
 
 // In implements rights.Grants.
@@ -34,7 +37,7 @@ type access struct {
 // the reason is in the log.
 func (a *access) ask(q question) bool {
 	q.user, q.tags, q.vhost = a.user, a.tags, a.vhost
-	said, err := a.b.ask(context.Background(), q, "", a.waits) // no deadline: the backend has a time-out
+	said, err := a.b.ask(context.Background(), q, "", a.waits, &a.again) // no deadline: the backend has a time-out
 	return err == nil && said.allowed
 }
 
@@ -68,7 +71,7 @@ const (
 // question is a question to the server, and also the key of its answer in the cache.
 type question struct {
 	about               about
-	secret              sealed // stands for the password; zero for a login without one
+	secret              auth.Sealed // stands for the password; zero for a login without one
 	user, tags          string
 	vhost, peer         string
 	permission          rights.Permission
@@ -79,7 +82,7 @@ type question struct {
 func (q *question) form(password string) url.Values {
 	f := url.Values{"username": {q.user}}
 	if q.about == aboutUser {
-		if q.secret != (sealed{}) {
+		if q.secret != (auth.Sealed{}) {
 			f.Set("password", password)
 		}
 		return f

@@ -42,8 +42,8 @@ type Config struct {
 }
 
 const (
-	// DefaultTimeout is shorter than the time that a client has to log in.
-	DefaultTimeout = 5 * time.Second
+	// DefaultTimeout is RabbitMQ's.
+	DefaultTimeout = 15 * time.Second
 	// DefaultCacheTTL is the default of RabbitMQ's plugin rabbitmq_auth_backend_cache.
 	DefaultCacheTTL = 15 * time.Second
 
@@ -51,19 +51,27 @@ const (
 	// maxRequests limits the number of simultaneous requests. Further ones wait, which
 	// counts towards their time-out.
 	maxRequests = 64
-	// pause is how long the server is not asked after a time-out. Otherwise a caller with
-	// many questions, such as which virtual hosts a user may open, would wait for each of
-	// them.
+	// pause is how long the server is not asked about one login after a time-out. Otherwise a
+	// caller with many questions, such as which virtual hosts a user may open, would wait for
+	// each of them. Other logins go on: one slow answer says nothing about theirs.
 	pause = time.Second
+	// maxRetries is how often a request is repeated if the server closes the connection
+	// instead of answering, as in RabbitMQ.
+	maxRetries = 3
 )
 
 // Backend is an auth.Source. Make it with New.
 type Backend struct {
 	c     Config
 	http  *http.Client
-	cache *cache
-	down  atomic.Bool  // the last request got no answer; logged once
-	again atomic.Int64 // when the server may be asked again after a time-out, in Unix nanoseconds
+	cache *auth.Cache[question, answer]
+	down  atomic.Bool // the last request got no answer; logged once
+}
+
+// answer is the server's answer.
+type answer struct {
+	allowed bool
+	tags    string // the user's tags, separated by spaces
 }
 
 // New checks the configuration. It does not ask the server.
@@ -84,8 +92,7 @@ func New(c Config) (*Backend, error) {
 		c.Now = time.Now
 	}
 	dialer := &net.Dialer{Timeout: cmp.Or(c.ConnectTimeout, c.Timeout)}
-	b := &Backend{c: c, cache: newCache(), http: &http.Client{
-		Timeout:   c.Timeout,
+	b := &Backend{c: c, cache: auth.NewCache[question, answer](), http: &http.Client{
 		Transport: &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: c.TLS, MaxConnsPerHost: maxRequests, MaxIdleConnsPerHost: maxRequests, IdleConnTimeout: time.Minute},
 		// Do not follow redirects: a password is only for the server that the
 		// configuration names.
@@ -107,9 +114,9 @@ func (b *Backend) Login(ctx context.Context, a auth.Attempt) (auth.Identity, err
 	}
 	q := question{about: aboutUser, user: a.Name}
 	if !a.NoPassword {
-		q.secret = b.cache.seal(a.Password)
+		q.secret = b.cache.Seal(a.Password)
 	}
-	said, err := b.ask(ctx, q, a.Password, nil)
+	said, err := b.ask(ctx, q, a.Password, nil, new(atomic.Int64))
 	if err != nil {
 		return auth.Identity{}, err
 	}
@@ -136,22 +143,28 @@ func (b *Backend) grants(who auth.Identity, a auth.Attempt) *grants {
 }
 
 // ask returns the answer to a question, from the cache if it is there. It calls waits
-// before it asks the server.
-func (b *Backend) ask(ctx context.Context, q question, password string, waits rights.Waits) (answer, error) {
+// before it asks the server. again is the end of the login's pause, in Unix nanoseconds.
+func (b *Backend) ask(ctx context.Context, q question, password string, waits rights.Waits, again *atomic.Int64) (answer, error) {
 	now := b.c.Now()
-	if said, ok := b.cache.get(&q, now); ok {
+	if said, ok := b.cache.Get(q, now); ok {
 		return said, nil
 	}
-	if now.UnixNano() < b.again.Load() {
+	if now.UnixNano() < again.Load() {
 		return answer{}, fmt.Errorf("%w from the HTTP backend a moment ago", auth.ErrUnavailable)
 	}
 	if waits != nil {
 		defer waits()()
 	}
+	ctx, cancel := context.WithTimeout(ctx, b.c.Timeout)
+	defer cancel()
 	said, err := b.request(ctx, &q, password)
+	for retries := 0; retries < maxRetries && closedEarly(err); retries++ {
+		b.http.CloseIdleConnections() // a server that restarts has closed the others, too
+		said, err = b.request(ctx, &q, password)
+	}
 	if err != nil {
 		if late, ok := errors.AsType[net.Error](err); ok && late.Timeout() {
-			b.again.Store(b.c.Now().Add(pause).UnixNano())
+			again.Store(b.c.Now().Add(pause).UnixNano())
 		}
 		if !b.down.Swap(true) {
 			b.c.Logger.Error("the HTTP backend for logins and permissions does not answer properly; the broker refuses logins and permissions until it does", "error", err)
@@ -162,10 +175,16 @@ func (b *Backend) ask(ctx context.Context, q question, password string, waits ri
 		b.c.Logger.Info("the HTTP backend for logins and permissions answers again")
 	}
 	if b.c.CacheTTL > 0 && (said.allowed || b.c.CacheRefusals) {
-		said.until = now.Add(b.c.CacheTTL)
-		b.cache.put(&q, said, now)
+		b.cache.Put(q, said, now, b.c.CacheTTL)
 	}
 	return said, nil
+}
+
+// closedEarly reports whether the server closed or reset the connection before its answer was
+// complete.
+func closedEarly(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op != "dial" && !op.Timeout() || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // request asks the server. The error never contains the password.
@@ -182,6 +201,8 @@ func (b *Backend) request(ctx context.Context, q *question, password string) (sa
 	}
 	if b.c.Post {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		// A question changes nothing. The empty entry tells net/http so, and is not sent.
+		r.Header["Idempotency-Key"] = nil
 	}
 	resp, err := b.http.Do(r)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -81,14 +82,14 @@ func TestCache(t *testing.T) {
 
 // TestCacheIsBounded fills it with more than it holds.
 func TestCacheIsBounded(t *testing.T) {
-	c, now := newCache(), time.Unix(1e9, 0)
-	for i := range 3 * maxAnswers {
-		c.put(&question{name: fmt.Sprint(i)}, answer{until: now.Add(time.Hour)}, now)
+	c, now := auth.NewCache[question, answer](), time.Unix(1e9, 0)
+	for i := range 3 * auth.MaxAnswers {
+		c.Put(question{name: fmt.Sprint(i)}, answer{}, now, time.Hour)
 	}
-	if n := len(c.said); n > maxAnswers {
+	if n := c.Len(); n > auth.MaxAnswers {
 		t.Errorf("%d answers", n)
 	}
-	if _, ok := c.get(&question{name: fmt.Sprint(3*maxAnswers - 1)}, now); !ok {
+	if _, ok := c.Get(question{name: fmt.Sprint(3*auth.MaxAnswers - 1)}, now); !ok {
 		t.Error("the last answer is not there")
 	}
 }
@@ -133,30 +134,59 @@ func TestAccessAsksOnce(t *testing.T) {
 	}
 }
 
-// TestServerHangs: after a time-out others are refused at once, and a moment later it is asked again.
+// TestServerHangs: after a time-out further questions about that login are refused at once, and a
+// moment later it is asked again. Other logins do not suffer.
 func TestServerHangs(t *testing.T) {
-	r := newRig(t, Config{Timeout: 50 * time.Millisecond})
-	asked, end := make(chan struct{}, 9), make(chan struct{})
-	hangs := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-		asked <- struct{}{}
-		<-end
-	}))
+	r := newRig(t, Config{})
+	who, err := r.Login(context.Background(), auth.Attempt{Name: "anna", Password: "x"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	hangs := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, q *http.Request) { <-q.Context().Done() }))
 	defer hangs.Close()
-	defer close(end)
-	answers := r.c.UserPath
-	r.c.UserPath = hangs.URL
+	r.c.VhostPath, r.c.Timeout = hangs.URL, 50*time.Millisecond
+	asked := 0
 	for range 5 {
-		if err := r.login("x"); !errors.Is(err, auth.ErrUnavailable) {
-			t.Fatal(err)
+		if who.Grants.In("/", func() func() { asked++; return func() {} }) != nil {
+			t.Fatal("let in")
 		}
 	}
-	if len(asked) != 1 {
-		t.Errorf("asked %d times, want once", len(asked))
+	if asked != 1 {
+		t.Errorf("asked %d times, want once", asked)
 	}
-	r.c.UserPath = answers
-	r.now = r.now.Add(pause)
+	r.c.VhostPath, r.c.Timeout = r.c.UserPath, time.Minute
 	if err := r.login("x"); err != nil {
-		t.Error(err)
+		t.Errorf("another login: %v", err)
+	}
+	r.now = r.now.Add(pause)
+	if who.Grants.In("/", nil) == nil {
+		t.Error("refused after the pause")
+	}
+}
+
+// TestServerClosesConnections: a request is repeated three times, and a part of an answer is none.
+func TestServerClosesConnections(t *testing.T) {
+	for _, post := range []bool{false, true} {
+		for _, part := range []string{"", "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nallow"} {
+			var failures atomic.Int32
+			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				if failures.Add(-1) < 0 {
+					io.WriteString(w, "allow")
+				} else if c, _, err := w.(http.Hijacker).Hijack(); err == nil {
+					io.WriteString(c, part)
+					c.Close()
+				}
+			}))
+			t.Cleanup(s.Close)
+			r := newRig(t, Config{Post: post, Timeout: time.Minute})
+			r.c.UserPath = s.URL
+			for _, n := range []int32{0, 1, maxRetries, 100, 0} {
+				failures.Store(n)
+				if err := r.login("x"); errors.Is(err, auth.ErrUnavailable) != (n > maxRetries) || err != nil && n <= maxRetries {
+					t.Errorf("post %v, %d times closed after %q: %v", post, n, part, err)
+				}
+			}
+		}
 	}
 }
 
@@ -173,7 +203,7 @@ func TestLongName(t *testing.T) {
 	r := newRig(t, Config{CacheTTL: time.Minute, CacheRefusals: true})
 	r.answer = "deny"
 	_, err := r.Login(context.Background(), auth.Attempt{Name: strings.Repeat("x", 256), Password: "x"})
-	if err == nil || r.asked != 0 || len(r.cache.said) != 0 {
-		t.Errorf("%v, asked %d times, %d answers are kept", err, r.asked, len(r.cache.said))
+	if err == nil || r.asked != 0 || r.cache.Len() != 0 {
+		t.Errorf("%v, asked %d times, %d answers are kept", err, r.asked, r.cache.Len())
 	}
 }
