@@ -31,9 +31,15 @@ type Config struct {
 	// ScopePrefix is the prefix of the scopes that are for this broker. "" means
 	// ResourceServer and a dot.
 	ScopePrefix string
+	// NoScopePrefix means that all scopes are for this broker.
+	NoScopePrefix bool
 	// Issuer is the URL of the provider. The URL of its keys is read from there, and only
 	// its own tokens are accepted.
 	Issuer string
+	// DiscoveryPath is where the provider's description is, below Issuer; "" means
+	// .well-known/openid-configuration. DiscoveryParams are the query of that request.
+	DiscoveryPath   string
+	DiscoveryParams map[string]string
 	// JWKSURL is the URL of the keys. If it is set, Issuer is not used, and a token's issuer
 	// is not checked.
 	JWKSURL string
@@ -91,6 +97,12 @@ func New(c Config) (*Backend, error) {
 		return nil, errors.New("OAuth 2: users can log in with a browser only if the issuer is known")
 	}
 	c.ScopePrefix = cmp.Or(c.ScopePrefix, c.ResourceServer+".")
+	if c.NoScopePrefix {
+		c.ScopePrefix = ""
+	}
+	if err := c.Web.check(); err != nil {
+		return nil, err
+	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -201,12 +213,28 @@ func (b *Backend) verify(ctx context.Context, token string) (map[string]any, err
 		return nil, fmt.Errorf("it has expired at %s", expiry(claims).UTC().Format(time.RFC3339))
 	case begins > float64(now.Add(leeway).Unix()):
 		return nil, errors.New("it is not valid yet (nbf); compare the clocks")
-	case issuer != "" && from != issuer:
+	case issuer != "" && from != issuer && !sameEntraTenant(issuer, from):
 		return nil, fmt.Errorf("its issuer is %.200q, want %q", from, issuer)
 	case !b.c.SkipAudience && !slices.Contains(words(claims["aud"]), b.c.ResourceServer):
 		return nil, fmt.Errorf("it is not for %q (aud)", b.c.ResourceServer)
 	}
 	return claims, nil
+}
+
+// sameEntraTenant reports whether two issuers are the names of one tenant of Microsoft Entra ID
+// for its tokens of version 1 and 2. The application's registration decides which version a client
+// gets, whichever endpoint it asks. All tenants share their keys, so the tenant has to be compared.
+func sameEntraTenant(a, b string) bool {
+	tenant := func(issuer string) string {
+		for _, form := range [][2]string{{"https://sts.windows.net/", "/"}, {"https://login.microsoftonline.com/", "/v2.0"}} {
+			rest, begins := strings.CutPrefix(issuer, form[0])
+			if id, ends := strings.CutSuffix(rest, form[1]); begins && ends {
+				return id
+			}
+		}
+		return ""
+	}
+	return tenant(a) != "" && tenant(a) == tenant(b)
 }
 
 // expiry returns when a token expires. A time in the far future is cut to one that is as

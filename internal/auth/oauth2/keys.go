@@ -67,7 +67,7 @@ func newKeys(c *Config) (*keys, error) {
 	return k, nil
 }
 
-// readKey reads a public key, or the public key of a certificate.
+// readKey reads a public key (PKIX or PKCS #1), or the public key of a certificate.
 func readKey(file string) (any, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -79,6 +79,9 @@ func readKey(file string) (any, error) {
 	}
 	if c, err := x509.ParseCertificate(block.Bytes); err == nil {
 		return c.PublicKey, nil
+	}
+	if key, err := x509.ParsePKCS1PublicKey(block.Bytes); err == nil {
+		return key, nil
 	}
 	key, err := x509.ParsePKIXPublicKey(block.Bytes)
 	if err != nil {

@@ -45,8 +45,12 @@ func (b *Backend) collect(found []string, claim any, path []string) []string {
 	object, isObject := claim.(map[string]any)
 	switch {
 	case len(path) == 0 && isObject:
+		prefix := b.c.ResourceServer + "."
+		if b.c.NoScopePrefix {
+			prefix = ""
+		}
 		for _, s := range words(object[b.c.ResourceServer]) {
-			found = append(found, b.c.ResourceServer+"."+s)
+			found = append(found, prefix+s)
 		}
 	case len(path) == 0:
 		found = append(found, words(claim)...)

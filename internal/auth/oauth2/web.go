@@ -1,9 +1,11 @@
 package oauth2
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"strings"
 	"sync"
 	"time"
@@ -17,6 +19,27 @@ type Web struct {
 	ClientID     string   // "" if users cannot log in like this
 	ClientSecret string   // "" for a public client
 	Scopes       []string // for which the token is; none means openid
+	// AuthorizationParams and TokenParams are added to the requests for the login page and for
+	// the token. Auth0 needs audience, or its tokens are not for the broker.
+	AuthorizationParams, TokenParams map[string]string
+}
+
+// check refuses parameters that would replace those which make the login safe.
+func (w *Web) check() error {
+	for _, name := range []string{"state", "code", "code_challenge", "code_challenge_method", "code_verifier", "redirect_uri", "response_type", "grant_type", "client_id"} {
+		_, page := w.AuthorizationParams[name]
+		if _, token := w.TokenParams[name]; page || token {
+			return fmt.Errorf("OAuth 2: the broker sets the parameter %s of a login itself", name)
+		}
+	}
+	return nil
+}
+
+func withParams(params map[string]string, options ...client.AuthCodeOption) []client.AuthCodeOption {
+	for name, value := range params {
+		options = append(options, client.SetAuthURLParam(name, value))
+	}
+	return options
 }
 
 // endpoints remembers where the provider's pages are.
@@ -37,7 +60,14 @@ type description struct {
 
 // describe asks the provider for its description.
 func (k *keys) describe(ctx context.Context) (where string, d description, err error) {
-	where = strings.TrimSuffix(k.c.Issuer, "/") + "/.well-known/openid-configuration"
+	where = strings.TrimSuffix(k.c.Issuer, "/") + "/" + strings.TrimPrefix(cmp.Or(k.c.DiscoveryPath, ".well-known/openid-configuration"), "/")
+	query := url.Values{}
+	for name, value := range k.c.DiscoveryParams {
+		query.Set(name, value)
+	}
+	if len(query) > 0 {
+		where += "?" + query.Encode()
+	}
 	err = k.get(ctx, where, &d)
 	return where, d, err
 }
@@ -50,7 +80,7 @@ func (b *Backend) Page(ctx context.Context, callback, state, verifier string) (s
 	if err != nil {
 		return "", err
 	}
-	return c.AuthCodeURL(state, client.S256ChallengeOption(verifier)), nil
+	return c.AuthCodeURL(state, withParams(b.c.Web.AuthorizationParams, client.S256ChallengeOption(verifier))...), nil
 }
 
 // Exchange returns the access token for a code. Login checks it.
@@ -59,7 +89,7 @@ func (b *Backend) Exchange(ctx context.Context, callback, code, verifier string)
 	if err != nil {
 		return "", err
 	}
-	t, err := c.Exchange(context.WithValue(ctx, client.HTTPClient, b.keys.http), code, client.VerifierOption(verifier))
+	t, err := c.Exchange(context.WithValue(ctx, client.HTTPClient, b.keys.http), code, withParams(b.c.Web.TokenParams, client.VerifierOption(verifier))...)
 	if err != nil {
 		return "", err
 	}
