@@ -2,8 +2,11 @@ package broker
 
 import (
 	"cmp"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/warrenmq/warren/internal/auth"
@@ -12,8 +15,8 @@ import (
 )
 
 // AuthBackend is one entry of Config.AuthBackends. Each field names a backend: "internal" (the
-// broker's own users), "http" (the server of Config.AuthHTTP) or "oauth2" (tokens that
-// Config.AuthOAuth2 accepts).
+// broker's own users), "http" (the server of Config.AuthHTTP), "ldap" (the directory of
+// Config.AuthLDAP) or "oauth2" (tokens that Config.AuthOAuth2 accepts).
 type AuthBackend struct {
 	Login       string // checks who the user is
 	Permissions string // decides what the user may do; empty means the backend in Login
@@ -28,7 +31,7 @@ type AuthHTTP struct {
 	// Post sends requests with POST instead of GET, which keeps passwords out of the logs of
 	// proxies.
 	Post bool
-	// Timeout bounds a whole request, and ConnectTimeout the time to connect. 0 means 5 s for
+	// Timeout bounds a whole request, and ConnectTimeout the time to connect. 0 means 15 s for
 	// Timeout, and the value of Timeout for ConnectTimeout. If no answer comes in time, access is
 	// refused.
 	Timeout, ConnectTimeout time.Duration
@@ -41,6 +44,7 @@ type AuthHTTP struct {
 	// CertificateFile and KeyFile are the certificate and key (PEM) that the broker presents to the
 	// server.
 	CAFile, CertificateFile, KeyFile string
+	TLS                              AuthTLS
 }
 
 // authBackends opens the backends that the configuration names; it returns none if there are none.
@@ -67,15 +71,17 @@ func (c *Config) authSource(name string) (auth.Source, error) {
 	switch name {
 	case "http":
 		return c.AuthHTTP.open(c)
+	case "ldap":
+		return c.AuthLDAP.open(c)
 	case "oauth2":
 		return c.AuthOAuth2.open(c)
 	}
-	return nil, fmt.Errorf("there is no backend %.40q, but internal, http and oauth2", name)
+	return nil, fmt.Errorf("there is no backend %.40q, but internal, http, ldap and oauth2", name)
 }
 
 func (h AuthHTTP) open(c *Config) (auth.Source, error) {
 	const usual = "http://localhost:8000/auth/"
-	trust, err := certificate.Client{CAFile: h.CAFile, CertFile: h.CertificateFile, KeyFile: h.KeyFile}.Config()
+	trust, err := h.TLS.config(certificate.Client{CAFile: h.CAFile, CertFile: h.CertificateFile, KeyFile: h.KeyFile})
 	if err != nil {
 		return nil, err
 	}
@@ -90,4 +96,34 @@ func (h AuthHTTP) open(c *Config) (auth.Source, error) {
 		b.Now = c.Clock.Now
 	}
 	return httpbackend.New(b)
+}
+
+// AuthTLS narrows which servers a backend accepts over TLS. The zero value adds no rule.
+type AuthTLS struct {
+	// ServerName is the name to expect in the certificate, instead of the host.
+	ServerName string
+	// OnlyTLS13 refuses TLS 1.2.
+	OnlyTLS13 bool
+	// MaxChain limits the certificates of a chain, with the server's and the root; 0 means no limit.
+	MaxChain int
+}
+
+func (t AuthTLS) config(files certificate.Client) (*tls.Config, error) {
+	files.ServerName = t.ServerName
+	c, err := files.Config()
+	if err != nil {
+		return nil, err
+	}
+	if t.OnlyTLS13 {
+		c.MinVersion = tls.VersionTLS13
+	}
+	if t.MaxChain > 0 && !files.Insecure {
+		c.VerifyConnection = func(s tls.ConnectionState) error {
+			if !slices.ContainsFunc(s.VerifiedChains, func(chain []*x509.Certificate) bool { return len(chain) <= t.MaxChain }) {
+				return fmt.Errorf("the server's chain has more than %d certificates", t.MaxChain)
+			}
+			return nil
+		}
+	}
+	return c, nil
 }

@@ -1,6 +1,17 @@
 package broker
 
-import "time"
+import (
+	"cmp"
+	"errors"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/warrenmq/warren/internal/auth"
+	"github.com/warrenmq/warren/internal/auth/httpbackend"
+	"github.com/warrenmq/warren/internal/auth/ldap"
+	"github.com/warrenmq/warren/internal/certificate"
+)
 
 // AuthLDAP configures the backend "ldap": a directory that checks passwords and decides what users
 // may do. The settings are those of RabbitMQ's plugin rabbitmq_auth_backend_ldap, and
@@ -45,12 +56,27 @@ type LDAPBind struct {
 	DN, Password string
 }
 
-// AuthTLS narrows which servers a backend accepts over TLS. The zero value adds no rule.
-type AuthTLS struct {
-	// ServerName is the name to expect in the certificate, instead of the host.
-	ServerName string
-	// OnlyTLS13 refuses TLS 1.2.
-	OnlyTLS13 bool
-	// MaxChain limits the certificates of a chain, with the server's and the root; 0 means no limit.
-	MaxChain int
+func (l AuthLDAP) open(c *Config) (auth.Source, error) {
+	trust, err := l.TLS.config(certificate.Client{CAFile: l.CAFile, CertFile: l.CertificateFile, KeyFile: l.KeyFile, Insecure: l.SkipVerify})
+	if err != nil {
+		return nil, err
+	}
+	b := ldap.Config{
+		LDAPS: l.UseTLS, StartTLS: l.UseStartTLS, TLS: trust, Timeout: l.Timeout, IdleTimeout: l.IdleTimeout, MaxConnections: l.MaxConnections,
+		UserDNPattern: l.UserDNPattern, UserBindPattern: l.UserBindPattern,
+		LookupAttribute: l.LookupAttribute, LookupBase: l.LookupBase, GroupBase: l.GroupBase,
+		LookupBind: ldap.Bind(l.LookupBind), OtherBind: ldap.Bind(l.OtherBind),
+		VhostQuery: l.VHostQuery, ResourceQuery: l.ResourceQuery, TopicQuery: l.TopicQuery, TagQueries: l.TagQueries,
+		CacheTTL: max(cmp.Or(l.CacheTTL, httpbackend.DefaultCacheTTL), 0), CacheRefusals: l.CacheRefusals, Logger: c.Logger,
+	}
+	for _, host := range l.Servers {
+		if _, _, err := net.SplitHostPort(host); err == nil || host == "" {
+			return nil, errors.New("LDAP: a server is a host name or an address, without a scheme or a port")
+		}
+		b.Servers = append(b.Servers, net.JoinHostPort(host, strconv.Itoa(cmp.Or(l.Port, 389))))
+	}
+	if c.Clock != nil {
+		b.Now = c.Clock.Now
+	}
+	return ldap.New(b)
 }

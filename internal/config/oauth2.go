@@ -25,10 +25,13 @@ func oauth2Settings() []Setting {
 		return s
 	}
 	audience := boolSetting("auth_oauth2.verify_aud", "whether the audience of a token has to contain the broker", func(c *Config) *bool { return &c.verifyAudience })
-	return []Setting{
+	return append([]Setting{
 		text("resource_server_id", "NAME", "the broker's name in the audience of tokens; required for the backend oauth2", func(o *broker.AuthOAuth2) *string { return &o.ResourceServerID }),
 		text("scope_prefix", "TEXT", "prefix of scopes for the broker, instead of resource_server_id and a dot", func(o *broker.AuthOAuth2) *string { return &o.ScopePrefix }),
+		boolSetting("auth_oauth2.no_scope_prefix", "scopes have no prefix", func(c *Config) *bool { return &c.AuthOAuth2.NoScopePrefix }),
 		text("issuer", "URL", "URL of the token provider, from which the broker gets the keys (OpenID Connect)", func(o *broker.AuthOAuth2) *string { return &o.Issuer }),
+		text("discovery_endpoint_path", "PATH", "where the provider's description is, below the issuer, instead of .well-known/openid-configuration", func(o *broker.AuthOAuth2) *string { return &o.DiscoveryPath }),
+		params("auth_oauth2.discovery_endpoint_params", "parameter of the request for that description", func(o *broker.AuthOAuth2) *map[string]string { return &o.DiscoveryParams }),
 		text("jwks_uri", "URL", "URL of the keys, if the broker should not ask the issuer for it", func(o *broker.AuthOAuth2) *string { return &o.JWKSURL }),
 		pairs("auth_oauth2.signing_keys", "ID=FILE", "additional key (PEM) for tokens with the key id ID", func(c *Config, all map[string]string) error {
 			c.AuthOAuth2.KeyFiles = all
@@ -56,7 +59,15 @@ func oauth2Settings() []Setting {
 			return all
 		}),
 		text("ca", "FILE", "certificates (PEM) of the authorities to trust for connections to the provider, instead of the system's", func(o *broker.AuthOAuth2) *string { return &o.CAFile }),
-	}
+	}, backendTLSSettings("auth_oauth2", func(c *Config) *broker.AuthTLS { return &c.AuthOAuth2.TLS })...)
+}
+
+// params makes a setting for the parameters of a request to the provider.
+func params(key, usage string, field func(*broker.AuthOAuth2) *map[string]string) Setting {
+	return pairs(key, "NAME=VALUE", usage, func(c *Config, all map[string]string) error {
+		*field(&c.AuthOAuth2) = all
+		return nil
+	}, func(c *Config) map[string]string { return *field(&c.AuthOAuth2) })
 }
 
 func additionalScopes() Setting {
@@ -83,6 +94,8 @@ func pageSettings() []Setting {
 	return []Setting{
 		textSetting("management_oauth_client_id", "NAME", "the broker's name as a client of the token provider; with it, users of the web page can log in there", func(c *Config) *string { return &c.AuthOAuth2.ClientID }),
 		secret, scopes,
+		params("management_oauth_authorization_endpoint_params", "further parameter for the provider's login page, such as audience=mq", func(o *broker.AuthOAuth2) *map[string]string { return &o.AuthorizationParams }),
+		params("management_oauth_token_endpoint_params", "further parameter of that login's request for the token", func(o *broker.AuthOAuth2) *map[string]string { return &o.TokenParams }),
 	}
 }
 
@@ -123,9 +136,8 @@ func (c *Config) authOAuth2() broker.AuthOAuth2 {
 }
 
 func rabbitOAuth2() []rabbitSetting {
-	add := func(ours string) func(*rabbitConf, string, string) error {
-		return func(r *rabbitConf, _, value string) error { r.lists[ours] = append(r.lists[ours], value); return nil }
-	}
+	const oneProvider = "warren has one provider and one resource server; set auth_oauth2.issuer and auth_oauth2.resource_server_id instead"
+	const described = "the provider's description names its endpoints"
 	all := []rabbitSetting{
 		{key: "management.oauth_client_id", set: to("management_oauth_client_id")},
 		{key: "management.oauth_client_secret", set: to("management_oauth_client_secret")},
@@ -133,22 +145,47 @@ func rabbitOAuth2() []rabbitSetting {
 		{key: "management.oauth_enabled", why: "the page offers the login if there is a management.oauth_client_id"},
 		{key: "management.oauth_provider_url", why: "users log in at auth_oauth2.issuer"},
 		{key: "auth_oauth2.jwks_url", set: to("auth_oauth2.jwks_uri")},
-		{key: "auth_oauth2.https.cacertfile", set: to("auth_oauth2.ca")},
-		{key: "auth_oauth2.signing_keys.*", set: func(r *rabbitConf, id, value string) error {
-			return add("auth_oauth2.signing_keys")(r, "", id+"="+value)
+		{key: "management.oauth_authorization_endpoint_params.*", set: addPair("management_oauth_authorization_endpoint_params")},
+		{key: "management.oauth_token_endpoint_params.*", set: addPair("management_oauth_token_endpoint_params")},
+		{key: "management.oauth_response_type", why: "the login uses the authorization code flow"},
+		{key: "management.oauth_initiated_logon_type", why: "the login begins on the broker's page"},
+		{key: "management.oauth_metadata_url", why: "the provider's description is at auth_oauth2.issuer and auth_oauth2.discovery_endpoint_path"},
+		{key: "management.oauth_resource_servers.*", refuse: oneProvider},
+		{key: "auth_oauth2.signing_keys.*", set: addPair("auth_oauth2.signing_keys")},
+		{key: "auth_oauth2.discovery_endpoint_params.*", set: addPair("auth_oauth2.discovery_endpoint_params")},
+		{key: "auth_oauth2.scope_prefix", ours: true, set: func(r *rabbitConf, _, value string) error {
+			if value == "" || value == "''" || value == `""` {
+				return r.put("auth_oauth2.no_scope_prefix", "true")
+			}
+			return r.put("auth_oauth2.scope_prefix", value)
 		}},
-		{key: "auth_oauth2.algorithms.*", set: add("auth_oauth2.algorithms")},
-		{key: "auth_oauth2.preferred_username_claims.*", set: add("auth_oauth2.preferred_username_claims")},
+		{key: "auth_oauth2.algorithms.*", set: addTo("auth_oauth2.algorithms")},
+		{key: "auth_oauth2.preferred_username_claims.*", set: addTo("auth_oauth2.preferred_username_claims")},
 		{key: "auth_oauth2.scope_aliases.*", set: (*rabbitConf).addAlias},
 	}
-	for _, name := range []string{"resource_server_id", "scope_prefix", "issuer", "jwks_uri", "default_key", "verify_aud", "additional_scopes_key"} {
+	for _, name := range []string{"resource_server_id", "discovery_endpoint_path", "issuer", "jwks_uri", "default_key", "verify_aud", "additional_scopes_key"} {
 		all = append(all, rabbitSetting{key: "auth_oauth2." + name, set: to("auth_oauth2." + name), ours: true})
 	}
-	return append(all,
-		rabbitSetting{key: "auth_oauth2.https.*", why: "certificates are always checked"},
-		rabbitSetting{key: "auth_oauth2.resource_servers.*", why: "there is one resource server"},
-		rabbitSetting{key: "auth_oauth2.oauth_providers.*", why: "there is one provider"},
-		rabbitSetting{key: "auth_oauth2.*", why: "warren does not need it to check tokens"})
+	return slices.Concat(all, rabbitBackendTLS("auth_oauth2.https.", "auth_oauth2"), []rabbitSetting{
+		{key: "auth_oauth2.https.peer_verification", set: alwaysVerified},
+		{key: "auth_oauth2.require_exp", why: "a token always needs an expiry time"},
+		{key: "auth_oauth2.resource_server_type", why: "permissions come from scopes alone, not from authorization_details"},
+		{key: "auth_oauth2.token_endpoint", why: described}, {key: "auth_oauth2.authorization_endpoint", why: described},
+		{key: "auth_oauth2.end_session_endpoint", why: "logging out ends the login at the broker, not at the provider"},
+		{key: "auth_oauth2.resource_servers.*", refuse: oneProvider}, {key: "auth_oauth2.oauth_providers.*", refuse: oneProvider},
+		{key: "auth_oauth2.default_oauth_provider", refuse: oneProvider},
+		{key: "auth_oauth2.*", refuse: "the OAuth 2 backend has no such setting; remove it"},
+	})
+}
+
+// addTo makes the function for a key that gives one element of a list of ours.
+func addTo(ours string) func(*rabbitConf, string, string) error {
+	return func(r *rabbitConf, _, value string) error { r.lists[ours] = append(r.lists[ours], value); return nil }
+}
+
+// addPair is addTo for a list of NAME=VALUE, where the name is the end of the key.
+func addPair(ours string) func(*rabbitConf, string, string) error {
+	return func(r *rabbitConf, name, value string) error { return addTo(ours)(r, "", name+"="+value) }
 }
 
 // addAlias reads ALIAS = SCOPES, or N.alias and N.scope for names that cannot be part of

@@ -31,8 +31,7 @@ func (b *rabbitBackend) set(part, value string) error {
 }
 
 func rabbitAuth() []rabbitSetting {
-	const noLDAP = "warren does not speak LDAP"
-	return []rabbitSetting{
+	return slices.Concat(rabbitLDAP(), rabbitBackendTLS("auth_http.ssl_options.", "auth_http"), []rabbitSetting{
 		{key: "auth_backends.*", set: func(r *rabbitConf, rest, value string) error {
 			number, part, _ := strings.Cut(rest, ".")
 			n, err := strconv.Atoi(number)
@@ -56,11 +55,10 @@ func rabbitAuth() []rabbitSetting {
 		{key: "auth_http.http_method", set: to("auth_http.http_method"), ours: true},
 		{key: "auth_http.request_timeout", set: milliseconds("auth_http.request_timeout"), ours: true},
 		{key: "auth_http.connection_timeout", set: milliseconds("auth_http.connection_timeout"), ours: true},
-		{key: "auth_http.ssl_options.cacertfile", set: to("auth_http.ca")},
 		{key: "auth_http.ssl_options.certfile", set: to("auth_http.cert")}, {key: "auth_http.ssl_options.keyfile", set: to("auth_http.key")},
-		{key: "auth_http.*", why: ownCiphers},
-		{key: "auth_ldap.*", why: noLDAP},
-	}
+		{key: "auth_http.authorization_failure_disclosure", why: "clients are never told the server's reason for a refusal"},
+		{key: "auth_http.*", refuse: "the HTTP backend has no such setting; remove it"},
+	})
 }
 
 // milliseconds makes the function for a setting that RabbitMQ gives in whole
@@ -74,15 +72,15 @@ func milliseconds(key string) func(*rabbitConf, string, string) error {
 	}
 }
 
-// putBackends applies the backends in their order. It leaves out those that do not exist
-// here.
+// putBackends applies the backends in their order. One that does not exist here stops the
+// start: without it, the default user could log in.
 func (r *rabbitConf) putBackends() error {
 	var all []string
 	for _, n := range slices.Sorted(maps.Keys(r.backends)) {
 		b := r.backends[n]
 		login, permissions := r.backend(b.authn, r.cached.authn), r.backend(cmp.Or(b.authz, b.authn), r.cached.authz)
 		if !slices.Contains(authBackendNames(), login) || !slices.Contains(authBackendNames(), permissions) {
-			r.c.Ignored = append(r.c.Ignored, Ignored{r.file, fmt.Sprintf("auth_backends.%d", n), "warren has no such backend"})
+			r.c.refuse(r.file, fmt.Sprintf("auth_backends.%d", n), "warren has no such backend; use "+inSentence(authBackendNames()))
 			continue
 		}
 		all = append(all, login+"/"+permissions)

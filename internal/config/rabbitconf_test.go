@@ -125,14 +125,14 @@ auth_http.request_timeout = 2000
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []broker.AuthBackend{{Login: "http", Permissions: "http"}, {Login: "internal", Permissions: "http"}, {Login: "internal", Permissions: "internal"}}
+	want := []broker.AuthBackend{{Login: "http", Permissions: "http"}, {Login: "ldap", Permissions: "ldap"}, {Login: "internal", Permissions: "http"}, {Login: "internal", Permissions: "internal"}}
 	if !slices.Equal(c.AuthBackends, want) {
 		t.Errorf("got %v, want %v", c.AuthBackends, want)
 	}
 	if h := c.AuthHTTP; h.CacheTTL != 5*time.Second || !h.Post || h.UserPath != "http://auth/user" || h.Timeout != 2*time.Second || h.TopicPath == "" {
 		t.Errorf("%+v", h)
 	}
-	if len(c.Ignored) != 1 || c.Ignored[0].Key != "auth_backends.2" {
+	if len(c.Ignored) != 0 {
 		t.Errorf("ignored: %+v", c.Ignored)
 	}
 }
