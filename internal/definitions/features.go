@@ -62,7 +62,7 @@ func BuiltInPlugins() []string {
 		"rabbitmq_management", "rabbitmq_management_agent", "rabbitmq_web_dispatch", "rabbitmq_prometheus", "rabbitmq_top", "rabbitmq_event_exchange",
 		"rabbitmq_auth_mechanism_ssl", "rabbitmq_auth_backend_http", "rabbitmq_auth_backend_oauth2", "rabbitmq_auth_backend_cache", "rabbitmq_shovel",
 		"rabbitmq_shovel_management", "rabbitmq_consistent_hash_exchange", "rabbitmq_random_exchange", "rabbitmq_recent_history_exchange",
-		"rabbitmq_delayed_message_exchange", "rabbitmq_message_deduplication",
+		"rabbitmq_delayed_message_exchange", "rabbitmq_message_deduplication", "rabbitmq_auth_backend_ldap",
 	}
 }
 
@@ -95,8 +95,6 @@ func MissingPlugin(name string) (why string, missing bool) {
 		return "there are shovels here, but no federation; the parameters are kept", true
 	case "mqtt", "web_mqtt", "web_mqtt_examples", "stomp", "web_stomp", "web_stomp_examples", "stream", "stream_management", "amqp1_0":
 		return "its protocol is not spoken here", true
-	case "auth_backend_ldap":
-		return "users cannot log in with LDAP here; an HTTP backend can ask the directory", true
 	case "trust_store":
 		return "put the certificates of the authorities that you trust into the file of tls.client_ca; the broker reads it again when it changes", true
 	case "tracing":
