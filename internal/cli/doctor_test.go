@@ -442,6 +442,7 @@ func TestDoctorsCommandsMend(t *testing.T) {
 	if err := m.Channel.ExchangeDeclare(m.Own("unbound"), "fanout", true, false, false, false, nil); err != nil {
 		t.Fatal(err)
 	}
+	m.Queue("nowhere3", amqp.Table{"x-dead-letter-exchange": m.Own("absent")})
 	m.Queue("nowhere2", amqp.Table{"x-dead-letter-exchange": m.Own("unbound")})
 	report, _ := m.doctor()
 	if len(report.Findings) < 6 {

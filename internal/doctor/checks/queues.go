@@ -54,7 +54,8 @@ func (x *examination) leadsNowhere(q *rows.Queue, exchange string) (why, mend st
 	e := x.exchanges[p]
 	if e == nil {
 		return fmt.Sprintf("its dead-letter exchange %s does not exist", exchange),
-			x.suggest(q.VHost, "declare exchange", exchange) + " ; and bind a queue to it: " + x.suggestBind(q.VHost, exchange, "QUEUE", orAny(key, q.Name))
+			x.suggest(q.VHost, "declare exchange", exchange, "--type=fanout") + " && " + x.declareForDeadLetters(q, q.Name+".dlq") + " && " +
+				x.suggestBind(q.VHost, exchange, q.Name+".dlq", orAny(key, q.Name))
 	}
 	if x.alternate(p) != "" {
 		return "", ""
