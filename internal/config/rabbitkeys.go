@@ -49,10 +49,7 @@ func none(_ *rabbitConf, _, value string) error {
 	return nil
 }
 
-const (
-	toStderr   = "the log goes to standard error, or to --log-file"
-	ownCiphers = "warren uses what Go's standard library considers safe"
-)
+const toStderr = "the log goes to standard error, or to --log-file"
 
 // rabbitSettings returns the classes of all keys.
 func rabbitSettings() []rabbitSetting {

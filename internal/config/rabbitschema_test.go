@@ -73,8 +73,10 @@ func TestEveryKeyHasAClass(t *testing.T) {
 		`raft\.|quorum_queue\.|mnesia_|mirroring_|shovel\.|credentials_obfuscation\.|initial_frame_max|num_acceptors|ssl_handshake_timeout`,
 		`management(_agent)?\.(disable_(stats|metrics)|sample_retention)|management\.cors\.`,
 		`.*\.(max_keepalive|backlog|compress|\w+_timeout|honor_\w+_order|dh|dhfile|log_alert|log_level|bypass_pem_cache)$`,
-		// The tests of the backends are about these.
-		`auth_(http|cache|ldap|oauth2)\.|management\.oauth_`,
+		// The broker is as strict as any value of these, or they only say how the page finds the provider.
+		`auth_cache\.cache_module|auth_http\.authorization_failure_disclosure|auth_ldap\.(log|ssl_options|connection_pool_size)$`,
+		`auth_\w+\.(ssl_options|https)\.(client_renegotiation|secure_renegotiate|reuse_sessions|fail_if_no_peer_cert|hostname_verification)$`,
+		`auth_oauth2\.(require_exp|resource_server_type|\w+_endpoint)$|management\.oauth_(enabled|provider_url|response_type|initiated_logon_type|metadata_url)$`,
 	}, "|") + `)`)
 	known := rabbitSettings()
 	for pattern := range strings.FieldsSeq(rabbitSchema + formerKeys) {
