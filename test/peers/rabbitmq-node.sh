@@ -4,6 +4,7 @@
 # distribution at P+20000. With P below 12700 all of them stay out of the range that Linux gives to clients.
 #
 # WARREN_RABBITMQ_PLUGINS names more plugins for new nodes, with commas between them.
+# WARREN_RABBITMQ_FILES names a folder whose files are copied into that of a new node, such as another rabbitmq.conf.
 #
 # Who sources it sets: here (the script's name), port (the default), bin (the folder of rabbitmqctl as the node
 # sees it), and defines: install_package; seen_dir (the node's folder as the node sees it); enter COMMAND... (runs
@@ -41,6 +42,7 @@ prepare() {
   : > "$dir/env.conf"; echo '[rabbitmq_management,rabbitmq_consistent_hash_exchange,rabbitmq_random_exchange,rabbitmq_recent_history_exchange'"${WARREN_RABBITMQ_PLUGINS:+,$WARREN_RABBITMQ_PLUGINS}]." > "$dir/enabled_plugins"
   printf 'loopback_users.guest = true\nlog.console = false\ndistribution.listener.interface = 127.0.0.1\nmanagement.tcp.ip = 127.0.0.1\nmanagement.tcp.port = %s\n' \
     $((port + 15000)) > "$dir/rabbitmq.conf"
+  [ -z "${WARREN_RABBITMQ_FILES:-}" ] || cp -r "$WARREN_RABBITMQ_FILES/." "$dir"
   echo WARRENPEERS > "$dir/.erlang.cookie"; chmod 400 "$dir/.erlang.cookie" # one for all: a cluster needs it
 }
 
