@@ -40,7 +40,11 @@ func TestMakeFixture(t *testing.T) {
 		t.Skip("ENGINE_FIXTURE says where to")
 	}
 	fsys := vfs.NewMem()
-	fillFixture(t, fsys)
+	if dir == notesFixture {
+		fillWithNotes(t, fsys)
+	} else {
+		fillFixture(t, fsys)
+	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -180,8 +184,8 @@ func fillFixture(t *testing.T, fsys vfs.FS) {
 }
 
 // fixtures is how many directories there are: one for each version of the
-// checkpoint in format 1, and one for each later format.
-const fixtures = 6
+// checkpoint in format 1, and one for each later format, and notesFixture.
+const fixtures = 7
 
 // TestFixtures reads the directories of all versions.
 func TestFixtures(t *testing.T) {

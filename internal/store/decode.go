@@ -16,11 +16,17 @@ type Facts struct {
 }
 
 // FactRange is a range of messages, both ends included. In a returned record it is one message and how
-// often it has come back. In a died record it is one message and the reason.
+// often it has come back. In a died record it is one message and the reason, or a note.
 type FactRange struct {
 	From, To     queue.Seq
 	ReturnCounts queue.ReturnCounts
 	Died         queue.Reason
+	Note         uint64
+}
+
+// Death returns an item of a died record as the fact that it was made of.
+func (r FactRange) Death() queue.Fact {
+	return queue.Fact{Kind: queue.Died, Seq: r.From, To: r.To, Reason: r.Died, Note: r.Note}
 }
 
 // Name says what happened to the messages.
@@ -55,7 +61,7 @@ func Decode(e seglog.Entry) (any, error) {
 			case recReturned:
 				r.To, r.ReturnCounts = r.From, triesOf(b)
 			case recDied:
-				r.To, r.Died = r.From, queue.Reason(b)
+				r.To, r.Died, r.Note = r.From, queue.Reason(b), b>>8
 			}
 			f.Queue, f.Ranges = q, append(f.Ranges, r)
 			return nil

@@ -52,6 +52,7 @@ type Inspection struct {
 	topology bool
 	image    queue.Image // the page being read
 	blobs    inspectedBlobs
+	markers  []Definition // bindings without a destination; see topology.DropUnbound
 }
 
 // InspectedQueue is a durable queue as a start would find it.
@@ -122,9 +123,12 @@ func Inspect(fsys vfs.FS, dir string) (*Inspection, error) {
 	for _, key := range in.order {
 		if d, ok := in.topo[key]; ok && !listed[key] {
 			listed[key] = true
-			if d.Kind == ExchangeDeclared {
+			switch {
+			case d.Kind == ExchangeDeclared:
 				in.Exchanges = append(in.Exchanges, d)
-			} else {
+			case d.Name == "":
+				in.markers = append(in.markers, d)
+			default:
 				in.Bindings = append(in.Bindings, d)
 			}
 		}
@@ -514,6 +518,7 @@ func (in *Inspection) facts(f *Facts, before bool) {
 			q.m.RestoreReturned(r.From, r.ReturnCounts)
 		case recDied:
 			q.m.RestoreDied(r.From, r.Died)
+			q.m.RestoreNote(r.Death())
 		}
 	}
 }

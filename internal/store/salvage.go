@@ -8,6 +8,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/core/queue"
+	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/seglog"
 )
 
@@ -37,24 +38,29 @@ func (in *Inspection) Salvage(dir string) error {
 	for _, q := range in.Queues {
 		defs = append(defs, q.Definition)
 	}
-	defs = append(append(defs, in.Bindings...), Definition{Kind: Counters, ID: in.LastID})
-	d.Define(defs...)
-	copied := map[uint64]*Blob{}
-	err = in.Records(func(e seglog.Entry) error {
-		return in.eachHeld(e, func(p *Published, holders []holder) error {
-			if p.Blob != 0 && copied[p.Blob] == nil {
-				b, err := in.copyBlob(d, p)
-				if err != nil {
-					return err
-				}
-				copied[p.Blob] = b
-			}
-			return copyHeld(d, p, holders, copied[p.Blob])
-		})
-	})
-	for _, q := range in.Queues {
+	defs = append(defs, in.Bindings...)
+	damaged := in.Damaged()
+	if !damaged { // or an exchange would go at the next start because its other bindings are lost
+		defs = append(defs, in.markers...)
+	}
+	d.Define(append(defs, Definition{Kind: Counters, ID: in.LastID})...)
+	// The notes about a queue as a whole come before its messages: they decide whether a policy's time to live applies.
+	notes := make([]queue.NoteCursor, len(in.Queues))
+	for i, q := range in.Queues {
+		if facts, _ := q.m.TakeNotes(&notes[i], nil); len(facts) > 0 && err == nil {
+			d.Facts(queue.ID(q.ID), facts)
+			err = d.WaitRoom()
+		}
+	}
+	if err == nil {
+		err = in.copyMessages(d)
+	}
+	for i, q := range in.Queues {
 		if err == nil {
 			err = copyFacts(d, q)
+		}
+		if err == nil && !damaged { // a target may have lost its copy, and two are better than none
+			err = in.copyArrivals(d, q, &notes[i])
 		}
 	}
 	if err == nil {
@@ -65,6 +71,56 @@ func (in *Inspection) Salvage(dir string) error {
 		return err
 	}
 	return d.Close()
+}
+
+// copyMessages writes the messages that some queue holds.
+func (in *Inspection) copyMessages(d *Disk) error {
+	copied := map[uint64]*Blob{}
+	return in.Records(func(e seglog.Entry) error {
+		return in.eachHeld(e, func(p *Published, holders []holder) error {
+			if p.Blob != 0 && copied[p.Blob] == nil {
+				b, err := in.copyBlob(d, p)
+				if err != nil {
+					return err
+				}
+				copied[p.Blob] = b
+			}
+			if err := copyHeld(d, p, holders, copied[p.Blob], false); err != nil {
+				return err
+			}
+			// The log says that a message has come back to its held key by a record for a place that is taken.
+			back := slices.DeleteFunc(holders, func(h holder) bool {
+				e, _ := h.q.m.At(h.seq)
+				return !e.Flags.CameBack()
+			})
+			if len(back) == 0 {
+				return nil
+			}
+			return copyHeld(d, p, back, copied[p.Blob], true)
+		})
+	})
+}
+
+// copyArrivals writes which targets have the dead letters that wait in a queue. It leaves out streams,
+// because nothing here says whether their files are whole.
+func (in *Inspection) copyArrivals(d *Disk, q *InspectedQueue, at *queue.NoteCursor) error {
+	for more := true; more; {
+		var facts []queue.Fact
+		facts, more = q.m.TakeNotes(at, nil)
+		facts = slices.DeleteFunc(facts, func(f queue.Fact) bool {
+			target := in.byID[queue.ID(f.Note)]
+			if target == nil {
+				return false
+			}
+			typ, _ := target.Args.Get("x-queue-type")
+			return typ == topology.Stream.String()
+		})
+		if err := d.WaitRoom(); err != nil {
+			return err
+		}
+		d.Facts(queue.ID(q.ID), facts)
+	}
+	return nil
 }
 
 // salvagedEntries returns the catalogue. It adds every virtual host of which anything was found,
@@ -88,8 +144,8 @@ func (in *Inspection) salvagedEntries() (defs []Definition) {
 	return defs
 }
 
-// copyHeld writes a message for the queues that hold it.
-func copyHeld(d *Disk, p *Published, holders []holder, blob *Blob) error {
+// copyHeld writes a message for the queues that hold it. back is as in PutBack.
+func copyHeld(d *Disk, p *Published, holders []holder, blob *Blob, back bool) error {
 	if err := d.WaitRoom(); err != nil {
 		return err
 	}
@@ -97,6 +153,9 @@ func copyHeld(d *Disk, p *Published, holders []holder, blob *Blob) error {
 	b, _ := g.Publish(p, len(holders), len(holders), blob)
 	for i, h := range holders {
 		PutQueue(b, i, queue.ID(h.q.ID), h.seq, true, h.count)
+	}
+	if back {
+		PutBack(b)
 	}
 	g.Done()
 	return nil

@@ -40,6 +40,9 @@ type Entry struct {
 // unkept reports whether a message prevents its page from becoming cold.
 func (f Flags) unkept() bool { return f&(Persistent|Pinned) != Persistent }
 
+// CameBack reports whether the message is a dead letter that has come back to its held key.
+func (f Flags) CameBack() bool { return f&backFlag != 0 }
+
 // Flags are bits that describe a message.
 type Flags uint32
 

@@ -10,7 +10,8 @@ import (
 // Note. Versions that know no notes read such a fact as a repeated death, or as one of a message that does not exist.
 // Checkpoints contain no notes, so each checkpoint logs them again; see TakeNotes.
 
-// These are the positions of notes that are about no message. No queue ever has that many messages.
+// These are the positions of notes that are about no message. No queue ever has that many messages. Bits 53
+// and 54 are the kind, and bits 45 to 52 the version of its encoding, which is 0; see docs/format/store.md.
 const (
 	eraNote    = 1 << 55 // plus the number of the era, in each level that it has messages in
 	layoutNote = eraNote | 1<<54
@@ -19,6 +20,9 @@ const (
 
 // NoteBits is the size of Fact.Note.
 const NoteBits = 56
+
+// arrivalBits is the size of the ID in a note about a dead letter. The bits above it are the version, which is 0.
+const arrivalBits = 48
 
 // notesAtOnce is for how many dead letters TakeNotes returns notes at a time.
 const notesAtOnce = 256
@@ -76,18 +80,56 @@ func (m *Machine) noteOfParks() Fact {
 	return noteAt(0, parksNote, 0)
 }
 
-// RestoreNote takes the note of a Died fact, if it has one, while the queue is rebuilt. It follows RestoreDied.
-func (m *Machine) RestoreNote(f Fact) {
-	switch level, pos := f.Seq.Split(); {
+// NoteKind says what a note is about.
+type NoteKind uint8
+
+// The kinds of notes. Fact.Note is their value.
+const (
+	NoNote      NoteKind = iota // a death and nothing more
+	ArrivalNote                 // the ID of a target that has the dead letter
+	ParksNote                   // 1 in a parking queue, else 0
+	LayoutNote                  // see layoutID
+	EraNote                     // where an era ends in the level of Fact.Seq; see Fact.Era
+	UnknownNote                 // a kind or a version that only a later program knows
+)
+
+// String returns the name that the documentation uses.
+func (k NoteKind) String() string {
+	return [...]string{"", "arrival", "parking", "layout", "era", "unknown"}[k]
+}
+
+// NoteKind returns what kind of note a Died fact has.
+func (f Fact) NoteKind() NoteKind {
+	switch pos := f.Seq.pos(); {
 	case pos == parksNote:
+		return ParksNote
+	case pos == layoutNote:
+		return LayoutNote
+	case pos >= eraNote && pos < eraNote+maxEras:
+		return EraNote
+	case pos >= eraNote || f.Note>>arrivalBits != 0:
+		return UnknownNote
+	case f.Note != 0:
+		return ArrivalNote
+	}
+	return NoNote
+}
+
+// Era returns the era of an EraNote. The oldest is 0.
+func (f Fact) Era() int { return int(f.Seq.pos() - eraNote) }
+
+// RestoreNote takes the note of a Died fact, if it knows it, while the queue is rebuilt. It follows RestoreDied.
+func (m *Machine) RestoreNote(f Fact) {
+	switch f.NoteKind() {
+	case ParksNote:
 		if m.parks = f.Note != 0; m.ParksRestored != nil {
 			m.ParksRestored(m.parks)
 		}
-	case pos == layoutNote:
+	case LayoutNote:
 		m.backlog = backlog{layout: f.Note, noted: true}
-	case pos >= eraNote && pos < eraNote+maxEras:
-		m.restoreEra(int(pos-eraNote), level, f.Note)
-	case f.Note != 0:
+	case EraNote:
+		m.restoreEra(f.Era(), f.Seq.level(), f.Note)
+	case ArrivalNote:
 		m.eachLive(f.Seq, f.Seq, func(*list, *page, uint64) { m.addArrival(f.Seq, f.Reason, Target{ID(f.Note), true}) })
 	}
 }
@@ -99,14 +141,14 @@ type NoteCursor struct {
 }
 
 // TakeNotes continues a walk, and appends notes that still hold. The host has to log them before it unlocks the queue.
-// more says that the walk is not finished.
+// more says that the walk is not finished. The first call returns the notes that are about no message, and only these.
 func (m *Machine) TakeNotes(c *NoteCursor, facts []Fact) (_ []Fact, more bool) {
 	if !c.begun {
 		c.begun, c.left = true, slices.Collect(maps.Keys(m.arrived))
 		if m.parks {
 			facts = append(facts, m.noteOfParks())
 		}
-		if m.dropDoneEras(); m.cfg.Layout != "" || len(m.backlog.eras) > 0 {
+		if m.dropDoneEras(); m.cfg.Layout != "" || m.backlog.layout != 0 || len(m.backlog.eras) > 0 {
 			facts = m.appendEras(facts)
 		}
 		return facts, len(c.left) > 0
