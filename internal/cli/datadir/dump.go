@@ -34,7 +34,7 @@ type dumping struct {
 
 // RecordTypes returns the values of --type.
 func RecordTypes() []string {
-	return []string{"publish", "publish-large", "settled", "delivered", "returned", "died", "queue", "queue-gone", "exchange", "exchange-gone",
+	return []string{"publish", "publish-large", "settled", "delivered", "returned", "died", "note", "queue", "queue-gone", "exchange", "exchange-gone",
 		"binding", "binding-gone", "counters", "entry", "entry-gone", "seen"}
 }
 
@@ -119,6 +119,7 @@ type DumpLine struct {
 	Exchange   *string     `json:"exchange,omitempty"`
 	Arguments  []string    `json:"arguments,omitempty"`
 	Queues     []dumpQueue `json:"queues,omitempty"`
+	Notes      []dumpNote  `json:"notes,omitempty"`
 	MessageID  string      `json:"message_id,omitempty"`
 	BodyBytes  *uint64     `json:"body_bytes,omitempty"`
 	Blob       string      `json:"blob,omitempty"` // the file that contains the body
@@ -140,6 +141,73 @@ type dumpQueue struct {
 	Died     string `json:"died,omitempty"`   // the reason
 }
 
+// dumpNote is an item of a died record that is no death.
+type dumpNote struct {
+	ID       uint64  `json:"id"`
+	Name     string  `json:"queue,omitempty"`
+	Kind     string  `json:"kind"`
+	Priority int     `json:"priority,omitempty"`
+	Position *uint64 `json:"position,omitempty"` // of the dead letter, or of a note that is unknown
+	Era      *int    `json:"era,omitempty"`
+	Value    uint64  `json:"value,string"`     // as a text, because a hash has too many digits for some readers
+	Target   string  `json:"target,omitempty"` // the queue that has the dead letter
+
+	text string
+}
+
+func (d *dumping) note(id queue.ID, f queue.Fact) dumpNote {
+	level, pos := f.Seq.Split()
+	n := dumpNote{ID: uint64(id), Name: d.in.QueueName(id), Kind: f.NoteKind().String(), Priority: level, Value: f.Note}
+	switch f.NoteKind() {
+	case queue.ArrivalNote:
+		n.Position, n.Target = &pos, d.in.QueueName(queue.ID(f.Note))
+		n.text = fmt.Sprintf("#%d arrived-in=%s", pos, nameOrID(n.Target, f.Note))
+	case queue.ParksNote:
+		n.text = fmt.Sprintf(" parking=%t", f.Note != 0)
+	case queue.LayoutNote:
+		n.text = fmt.Sprintf(" layout=%x", f.Note)
+	case queue.EraNote:
+		era := f.Era()
+		n.Era, n.text = &era, fmt.Sprintf(" era=%d ends-before=%d", era, f.Note)
+	default:
+		n.Position, n.text = &pos, fmt.Sprintf(" unknown=%x:%x", pos, f.Note)
+	}
+	if level > 0 {
+		n.text += fmt.Sprintf(" priority=%d", level)
+	}
+	return n
+}
+
+func nameOrID(name string, id uint64) string {
+	if name == "" {
+		return fmt.Sprintf("(queue %d)", id)
+	}
+	return name
+}
+
+// facts describes a record about messages of one queue. A died record that has only notes gets the type "note".
+func (d *dumping) facts(l *DumpLine, f *store.Facts) {
+	for _, x := range f.Ranges {
+		if l.Type == "died" && x.Death().NoteKind() != queue.NoNote {
+			l.Notes = append(l.Notes, d.note(f.Queue, x.Death()))
+			continue
+		}
+		part := d.part(f.Queue, x.From, x.To, x.ReturnCounts)
+		if x.Died == queue.Holding { // it has no name among the reasons that clients see
+			part.Died = "holding"
+		} else if x.Died != 0 {
+			part.Died = x.Died.String()
+		}
+		l.Queues = append(l.Queues, part)
+	}
+	if len(l.Notes) > 0 && len(l.Queues) == 0 {
+		l.Type = "note"
+	}
+}
+
+// selects reports whether --type asks for records of this type.
+func (d *dumping) selects(typ string) bool { return len(d.types) == 0 || slices.Contains(d.types, typ) }
+
 func (d *dumping) part(id queue.ID, from, to queue.Seq, t queue.ReturnCounts) dumpQueue {
 	level, first := from.Split()
 	_, last := to.Split()
@@ -150,7 +218,7 @@ func (d *dumping) part(id queue.ID, from, to queue.Seq, t queue.ReturnCounts) du
 func (d *dumping) line(e seglog.Entry) (l DumpLine, ok bool) {
 	l = DumpLine{LSN: uint64(e.LSN), File: fmt.Sprintf("log-%08d", e.Place.File()), Offset: e.Place.Offset(),
 		Time: time.UnixMilli(e.TimeMillis).UTC(), Type: store.TypeName(e.Type)}
-	if len(d.types) > 0 && !slices.Contains(d.types, l.Type) {
+	if !d.selects(l.Type) && (l.Type != "died" || !d.selects("note")) {
 		return l, false
 	}
 	r, err := store.Decode(e)
@@ -162,12 +230,9 @@ func (d *dumping) line(e seglog.Entry) (l DumpLine, ok bool) {
 	case *store.Published:
 		d.message(&l, r)
 	case *store.Facts:
-		for _, x := range r.Ranges {
-			part := d.part(r.Queue, x.From, x.To, x.ReturnCounts)
-			if x.Died != 0 {
-				part.Died = x.Died.String()
-			}
-			l.Queues = append(l.Queues, part)
+		d.facts(&l, r)
+		if !d.selects(l.Type) && (len(l.Notes) == 0 || !d.selects("note")) {
+			return l, false
 		}
 	case *store.Definition:
 		d.definition(&l, r)
@@ -175,7 +240,7 @@ func (d *dumping) line(e seglog.Entry) (l DumpLine, ok bool) {
 	if d.queue == "" {
 		return l, true
 	}
-	named := l.Exchange == nil && l.Kind == "" && l.Name != nil && *l.Name == d.queue
+	named := l.Exchange == nil && l.Kind == "" && l.Name != nil && *l.Name == d.queue || len(l.Notes) > 0 && l.Notes[0].Name == d.queue
 	return l, named || slices.ContainsFunc(l.Queues, func(q dumpQueue) bool { return q.Name == d.queue })
 }
 
@@ -226,6 +291,8 @@ func (d *dumping) definition(l *DumpLine, def *store.Definition) {
 		l.Source, l.Key = &def.Source, &def.Key
 		if def.ToExchange {
 			l.Kind = "to an exchange"
+		} else if def.Name == "" {
+			l.Kind = "to something that does not survive a restart"
 		}
 	}
 	l.VHost, l.Name = &def.VHost, &def.Name
@@ -261,11 +328,7 @@ func (l *DumpLine) text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d %s:%d %s", l.LSN, l.File, l.Offset, l.Type)
 	for _, q := range l.Queues {
-		name := q.Name
-		if name == "" {
-			name = fmt.Sprintf("(queue %d)", q.ID)
-		}
-		fmt.Fprintf(&b, " %s#%d", name, q.From)
+		fmt.Fprintf(&b, " %s#%d", nameOrID(q.Name, q.ID), q.From)
 		if q.To != q.From {
 			fmt.Fprintf(&b, "-%d", q.To)
 		}
@@ -281,6 +344,9 @@ func (l *DumpLine) text() string {
 		if q.Died != "" {
 			fmt.Fprintf(&b, " died=%s", q.Died)
 		}
+	}
+	for _, n := range l.Notes {
+		b.WriteString(" " + nameOrID(n.Name, n.ID) + n.text)
 	}
 	for _, f := range []struct {
 		name  string
