@@ -85,7 +85,7 @@ remove_rpm() { in_root rpm -e warren; }
 package() {
   mount -t overlay none -o "lowerdir=/,upperdir=$work/up,workdir=$work/tmp" "$root"
   mount -t proc none "$root/proc"
-  mount -t tmpfs none "$root/run"
+  mount -t tmpfs -o mode=755 none "$root/run"
   mount --bind /dev "$root/dev"
   notify_socket "$root/run/notify"
   cp "$release"/warren[-_]*."$what" "$next"/warren[-_]*."$what" "$root/mnt/"
