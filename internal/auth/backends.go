@@ -137,7 +137,7 @@ func (u *Users) askOne(from From, a Attempt, b Backend) (who Identity, err error
 	if who.Name == "" || len(who.Name) > MaxNameBytes {
 		return who, errors.New("the user's name is empty or too long")
 	}
-	if u.loopbackOnly(who.Name) && !from.Loopback {
+	if !from.Loopback && (u.loopbackOnly(who.Name) || b.Login != nil && u.likeLoopbackOnly(who.Name)) {
 		return who, errors.New(onlyLoopback)
 	}
 	switch {

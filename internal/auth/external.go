@@ -1,6 +1,9 @@
 package auth
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // MechanismsWithTLS is Mechanisms for clients that may log in with a certificate.
 const MechanismsWithTLS = Mechanisms + " EXTERNAL"
@@ -33,6 +36,15 @@ func (u *Users) loopbackOnly(name string) bool {
 	u.mu.RLock()
 	defer u.mu.RUnlock()
 	return slices.Contains(u.loopback, name)
+}
+
+// likeLoopbackOnly is loopbackOnly for names from another backend. Directories and databases ignore case and extra
+// spaces, so another spelling may be the same user.
+func (u *Users) likeLoopbackOnly(name string) bool {
+	plain := func(s string) string { return strings.Join(strings.Fields(s), " ") }
+	u.mu.RLock()
+	defer u.mu.RUnlock()
+	return slices.ContainsFunc(u.loopback, func(limited string) bool { return strings.EqualFold(plain(limited), plain(name)) })
 }
 
 const onlyLoopback = "this user can only connect from a loopback address"
