@@ -49,10 +49,10 @@ type Inspection struct {
 	known   map[pageKey]bool // pages that a damaged checkpoint still contained
 	partial bool             // the checkpoint is damaged, so the whole log is replayed
 	// topology says that the checkpoint contains all definitions, even if other parts are damaged.
-	topology bool
-	image    queue.Image // the page being read
-	blobs    inspectedBlobs
-	markers  []Definition // bindings without a destination; see topology.DropUnbound
+	topology      bool
+	image         queue.Image // the page being read
+	blobs         inspectedBlobs
+	endedBindings []Definition // bindings without a destination; see topology.DropUnbound
 }
 
 // InspectedQueue is a durable queue as a start would find it.
@@ -127,7 +127,7 @@ func Inspect(fsys vfs.FS, dir string) (*Inspection, error) {
 			case d.Kind == ExchangeDeclared:
 				in.Exchanges = append(in.Exchanges, d)
 			case d.Name == "":
-				in.markers = append(in.markers, d)
+				in.endedBindings = append(in.endedBindings, d)
 			default:
 				in.Bindings = append(in.Bindings, d)
 			}

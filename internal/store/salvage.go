@@ -41,7 +41,7 @@ func (in *Inspection) Salvage(dir string) error {
 	defs = append(defs, in.Bindings...)
 	damaged := in.Damaged()
 	if !damaged { // or an exchange would go at the next start because its other bindings are lost
-		defs = append(defs, in.markers...)
+		defs = append(defs, in.endedBindings...)
 	}
 	d.Define(append(defs, Definition{Kind: Counters, ID: in.LastID})...)
 	// The notes about a queue as a whole come before its messages: they decide whether a policy's time to live applies.
