@@ -32,7 +32,7 @@ func (p *Publisher) routeMove(it *queues.Publish, r *route) (*route, *amqp.Error
 		return nil, err
 	}
 	it.Move, it.Rec = &queues.Move{Move: m, Sent: it.Rec}, it.Rec.Moved(m, headers)
-	if r.headers || r.volatile || r.delays || m.DelayMillis > 0 {
+	if r.headers || r.volatile || r.delays || m.DelayMillis > 0 || m.ByCC && len(keys) > 0 {
 		r = c.permit(p.routeAnew(&c.Worker, it), to, string(it.Move.Sent.Key()))
 	}
 	return r, r.err

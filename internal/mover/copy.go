@@ -18,11 +18,13 @@ const (
 // Route is an exchange and a routing key.
 type Route struct{ Exchange, Key string }
 
-// Copy is a message for a target. Seen, Again, DropHead and Delay only have an effect at a broker that is Extended.
+// Copy is a message for a target. Seen, ByCC, Again, DropHead and Delay only have an effect at a broker that is Extended.
 type Copy struct {
 	To Route
-	// Seen is what the consumer sees instead of To. If it is set, the headers CC and BCC route nothing.
+	// Seen is what the consumer sees instead of To.
 	Seen *Route
+	// ByCC: the headers CC and BCC route the copy, as they do at any other broker.
+	ByCC bool
 	// Again: the message has been accepted once, so deduplication must not take it for its own duplicate.
 	Again bool
 	// DropHead: a full queue may drop its oldest messages for the copy, if that is its overflow setting. Otherwise
@@ -68,6 +70,9 @@ func moveOf(c *Copy) amqp.Table {
 	move := amqp.Table{}
 	if c.Seen != nil {
 		move["exchange"], move["routing-key"] = c.Seen.Exchange, c.Seen.Key
+	}
+	if c.ByCC {
+		move["by-cc"] = true
 	}
 	if c.Again {
 		move["again"] = true

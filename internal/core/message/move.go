@@ -20,6 +20,8 @@ type Move struct {
 	Again bool
 	// DropHead: a full queue may drop older messages for it. Otherwise such a queue refuses it.
 	DropHead bool
+	// ByCC: the headers CC and BCC route it, like any publish. Otherwise they have done so for its original.
+	ByCC bool
 	// NoHeaders: the original had no headers property.
 	NoHeaders bool
 	// DelayMillis is what is left of its wait in an exchange that delays messages, 0 if it was not waiting.
@@ -53,6 +55,8 @@ func ParseMove(headers []byte) (m Move, err *amqp.Error) {
 			m.Again, ok = f.Value.(bool)
 		case "drop-head":
 			m.DropHead, ok = f.Value.(bool)
+		case "by-cc":
+			m.ByCC, ok = f.Value.(bool)
 		case "no-headers":
 			m.NoHeaders, ok = f.Value.(bool)
 		case "delay":
@@ -83,6 +87,9 @@ func (m Move) Table() amqp.Table {
 	t := amqp.Table{{Key: "again", Value: m.Again}, {Key: "drop-head", Value: m.DropHead}, {Key: "no-headers", Value: m.NoHeaders}}
 	if m.Shows {
 		t = append(t, amqp.Field{Key: "exchange", Value: m.Exchange}, amqp.Field{Key: "routing-key", Value: m.Key})
+	}
+	if m.ByCC {
+		t = append(t, amqp.Field{Key: "by-cc", Value: true})
 	}
 	if m.DelayMillis > 0 {
 		t = append(t, amqp.Field{Key: "delay", Value: m.DelayMillis})

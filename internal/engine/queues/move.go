@@ -23,8 +23,8 @@ func (it *Publish) Routed() (rec message.Record, props amqp.PropsView, keys []st
 	}
 	keys = []string{string(rec.Key())}
 	props, err := amqp.ScanProps(rec.Props())
-	// A copy has been routed by CC and BCC once, unless it was still waiting for that.
-	if err == nil && (it.Move == nil || it.Move.DelayMillis > 0) {
+	// A copy has been routed by CC and BCC once, unless it was still waiting for that, or asks for it.
+	if err == nil && (it.Move == nil || it.Move.DelayMillis > 0 || it.Move.ByCC) {
 		headers, _ := props.Headers()
 		keys, _, _ = message.ExtraKeys(keys, headers)
 	}

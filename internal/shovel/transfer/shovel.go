@@ -69,7 +69,7 @@ func declare(conn *amqp.Connection, queue string, e *shovel.End) (ready int, err
 // copyOf returns a message as the target gets it.
 func (w *worker) copyOf(d *amqp.Delivery, from, to string) mover.Copy {
 	e, own := &w.spec.Target, mover.Route{Exchange: d.Exchange, Key: d.RoutingKey}
-	c := mover.Copy{To: own, DropHead: true, Message: mover.Message(d)}
+	c := mover.Copy{To: own, ByCC: e.Queue == "", DropHead: true, Message: mover.Message(d)}
 	if e.HasExchange {
 		c.To.Exchange = e.Exchange
 	}
@@ -81,7 +81,7 @@ func (w *worker) copyOf(d *amqp.Delivery, from, to string) mover.Copy {
 		if !w.spec.KeepRoute {
 			own = c.To
 		}
-		c.Seen = &own // in either case, so that a header CC takes the copy to no other queue
+		c.Seen = &own
 	}
 	m := &c.Message
 	for _, f := range w.spec.Properties {
