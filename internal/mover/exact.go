@@ -282,7 +282,7 @@ func unfold(encoded []byte) []byte {
 	if e.empty() {
 		return encoded
 	}
-	if p[propHeaders], fields = nil, append(fields, e.Fields...); len(fields) > 0 {
+	if p[propHeaders], fields = nil, withOdd(fields, e.Fields); len(fields) > 0 {
 		p[propHeaders] = longString(fields)
 	}
 	if e.Flags&flag(propClusterID) != 0 {
@@ -294,4 +294,26 @@ func unfold(encoded []byte) []byte {
 		}
 	}
 	return p.encoded()
+}
+
+// withOdd appends the fields that the library has not seen. Brokers route by the first CC and the first BCC, with the
+// rights of the mover, which can neither check nor remove an odd one. So an odd one only goes behind a plain one.
+func withOdd(plain, odd []byte) []byte {
+	if len(odd) == 0 {
+		return plain
+	}
+	wouldRoute := map[string]bool{"CC": true, "BCC": true}
+	for table := plain; len(table) > 0; {
+		name, _, field := nextField(table)
+		delete(wouldRoute, name)
+		table = table[len(field):]
+	}
+	for len(odd) > 0 {
+		name, _, field := nextField(odd)
+		if !wouldRoute[name] {
+			plain = append(plain, field...)
+		}
+		odd = odd[len(field):]
+	}
+	return plain
 }

@@ -39,6 +39,7 @@ func awkward() map[string][]byte {
 		"type L":               bytes.Replace(headers(fields.Field{Key: "n", Value: int64(7)}), []byte("nl"), []byte("nL"), 1),
 		"deep":                 headers(fields.Field{Key: "deep", Value: deep}),
 		"long":                 headers(fields.Field{Key: "long", Value: make(fields.Array, 9000)}),
+		"repeated CC":          headers(fields.Field{Key: "CC", Value: fields.Array{}}, fields.Field{Key: "CC", Value: fields.Array{"other"}}),
 		"our own header":       headers(fields.Field{Key: ExactHeader, Value: []byte{0xff, 0xfc, 0}}),
 	}
 }
@@ -68,6 +69,34 @@ func TestPropertiesArriveByteForByte(t *testing.T) {
 		must(t, n.pipe("from", "to", 1).Run(t.Context()))
 		if d, ok, err := raw.Get("to", true); err != nil || !ok || string(d.Body) != name || !bytes.Equal(got, want) {
 			t.Errorf("%s: got %.200q (%v), want %.200q", name, got, err, want)
+		}
+	}
+}
+
+// A mover that removes CC must not be left with one that it cannot see.
+func TestAHiddenCCRoutesNothing(t *testing.T) {
+	n := open(t)
+	n.declare("from", nil)
+	n.declare("to", nil)
+	must(t, n.ch.QueueBind("from", "", "amq.fanout", false, nil))
+	n.declare("other", nil)
+	for name, headers := range map[string]fields.Table{
+		"repeated": {{Key: "CC", Value: fields.Array{}}, {Key: "CC", Value: fields.Array{"other"}}},
+		"odd":      {{Key: "CC", Value: append(make(fields.Array, 9000), "other")}},
+	} {
+		raw := n.rewired(bytes.Clone, func([]byte) []byte {
+			return (&fields.Properties{Flags: fields.FlagHeaders, Headers: headers}).AppendTo(nil)
+		})
+		must(t, raw.Publish("amq.fanout", "", false, false, amqp.Publishing{}))
+		p := n.pipe("from", "to", 1)
+		p.Copy = func(d *amqp.Delivery) (Copy, error) {
+			c := Copy{To: Route{Key: "to"}, ByCC: true, Message: Message(d)} // as at a broker without the extension
+			delete(c.Message.Headers, "CC")
+			return c, nil
+		}
+		must(t, p.Run(t.Context()))
+		if to, other := len(n.drain("to")), len(n.drain("other")); to != 1 || other != 0 {
+			t.Errorf("%s: the target has %d messages, and the other queue %d", name, to, other)
 		}
 	}
 }
@@ -102,6 +131,9 @@ func FuzzFold(f *testing.F) {
 		want, err := fields.ParseProperties(b)
 		if err != nil || binary.BigEndian.Uint16(b)&3 != 0 {
 			return
+		}
+		if slices.ContainsFunc(want.Headers, func(f fields.Field) bool { return f.Key == "CC" || f.Key == "BCC" }) {
+			return // an odd one is dropped: see withOdd
 		}
 		got, err := fields.ParseProperties(back)
 		must(t, err)
