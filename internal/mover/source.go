@@ -50,7 +50,7 @@ type source struct {
 	bytes   int64  // that they take
 	// smaller is the window to go on with, if the memory has been full. From then on, what arrives is not kept.
 	smaller int
-	stream  bool // the messages have offsets
+	offsets bool // a message has had an offset
 }
 
 func takes(d *amqp.Delivery) int64 { return int64(len(d.Body)) + messageTakesBytes }
@@ -124,7 +124,7 @@ func (s *source) add(d *amqp.Delivery) {
 	defer s.mu.Unlock()
 	s.last = max(s.last, d.DeliveryTag)
 	if _, has := d.Headers[offsetHeader].(int64); has {
-		s.stream = true
+		s.offsets = true
 	}
 	if s.smaller == 0 {
 		s.waiting = append(s.waiting, d)
@@ -183,11 +183,27 @@ func (s *source) take(n int) ([]*amqp.Delivery, error) {
 	return taken, nil
 }
 
-// seen returns the highest tag that has arrived, and whether the queue seems to be a stream.
+// seen returns the highest tag that has arrived, and whether the messages are those of a stream.
 func (s *source) seen() (last uint64, stream bool) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.last, s.stream
+	last, offsets := s.last, s.offsets
+	s.mu.Unlock()
+	return last, offsets && !s.Poll && (s.arguments[offsetHeader] != nil || !s.refusesOffset())
+}
+
+// refusesOffset reports whether the queue says that it is no stream. An offset in a message does not show that it is one:
+// any publisher can set that header, and other shovels pass it on.
+func (s *source) refusesOffset() bool {
+	ch, err := s.Source.Channel()
+	if err != nil {
+		return false
+	}
+	defer ch.Close()
+	if err = ch.Qos(1, 0, false); err == nil {
+		_, err = ch.Consume(s.Queue, "", false, false, false, false, amqp.Table{offsetHeader: "next"})
+	}
+	said, ok := errors.AsType[*amqp.Error](err)
+	return ok && said.Code == amqp.PreconditionFailed
 }
 
 // shrink goes on with a smaller window, and gives back the messages that were not kept.
