@@ -16,6 +16,9 @@ const (
 	FinishWithin = 5 * time.Second
 	// The pause before another attempt doubles from the first to the second.
 	minPause, maxPause = 2 * time.Millisecond, 500 * time.Millisecond
+	// An exchange that has refused a copy because of one full queue may have given it to others, and does so again at
+	// each attempt. So that pause begins higher, and grows for longer.
+	minExchangePause, maxExchangePause = 100 * time.Millisecond, time.Minute
 	// carefulFor is how long a Pipe publishes one message at a time after a failure. A queue that is nearly full
 	// can refuse one copy of a batch and accept the next, which changes their order.
 	carefulFor = 2 * time.Second
@@ -27,6 +30,9 @@ const (
 
 // ErrSlow is the reason for a stall while the target neither confirms nor refuses.
 var ErrSlow = errors.New("the target does not confirm: it is slow, or blocked by an alarm")
+
+// errFullBehindExchange is ErrFull for a copy that an exchange routes anew, to however many queues.
+var errFullBehindExchange = fmt.Errorf("%w; other queues of the exchange get another copy at each attempt, so the pause between attempts grows to a minute", ErrFull)
 
 // NotStoredError is the reason for a stall after a copy was not stored.
 type NotStoredError struct{ Outcome }
@@ -252,12 +258,19 @@ func (r *run) wait(ctx context.Context, why error) error {
 	if err := r.stalls(why, time.Now()); err != nil {
 		return err
 	}
-	r.pause = min(max(2*r.pause, minPause), maxPause)
+	r.pause = nextPause(r.pause, why)
 	select {
 	case <-time.After(r.pause):
 	case <-ctx.Done():
 	}
 	return nil
+}
+
+func nextPause(last time.Duration, why error) time.Duration {
+	if errors.Is(why, errFullBehindExchange) {
+		return min(max(2*last, minExchangePause), maxExchangePause)
+	}
+	return min(max(2*last, minPause), maxPause)
 }
 
 // fill waits until there are messages to hold, or a reason to end.
@@ -406,6 +419,9 @@ func (r *run) settle(outcomes []Outcome) (failed *NotStoredError, err error) {
 		if i < len(outcomes) {
 			if counter = r.counterOf(outcomes[i]); counter == nil && failed == nil {
 				failed = &NotStoredError{outcomes[i]}
+				if c := &r.copies[i]; errors.Is(failed, ErrFull) && c.To.Exchange != "" && c.Seen == nil {
+					failed.Err = errFullBehindExchange
+				}
 			}
 		}
 		if counter == nil {

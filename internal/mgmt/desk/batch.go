@@ -113,6 +113,8 @@ func (j *job) publish(ctx context.Context, m Mover, batch []*taken) (err error) 
 	return nil
 }
 
+const noteOtherQueues = "other queues of the exchange may have the refused messages, and get them once more from another job: choose the full queue as its target"
+
 const problemNoOrigin = "some messages do not say in which queue they died: choose a target"
 
 // identityOf returns what a message has in common with its copies. ok is false if the job sends it in any case.
@@ -134,6 +136,9 @@ func (j *job) end(m Mover, batch []*taken, failure error) error {
 			result := m.Outcome(t.number)
 			if t.stored = result == status.Accepted; !t.stored && failure == nil {
 				j.problem(whyNotStored(result))
+				if result == status.Refused && j.target != nil && j.target.exchange != "" {
+					j.note(noteOtherQueues)
+				}
 			}
 		}
 		if t.stored = t.stored || j.action == "delete" || t.twin != nil && t.twin.stored; !t.stored {
