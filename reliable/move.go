@@ -143,7 +143,7 @@ func (c *Consumer) publishCopy(t *task, r *replacement) error {
 			m.Expiration = t.d.message.Expiration
 		}
 	}
-	if cc, has := t.d.Headers["CC"]; has && extended && r.delay == 0 { // otherwise it would route the copy
+	if cc, has := t.d.Headers["CC"]; has && extended && !c.delays.ExpiresInto(r.delay) { // otherwise it would route the copy
 		m.Headers["CC"] = cc
 	}
 	if c.client.dropsDuplicatesSilently(t.sub.Conn) && r.delay == 0 && r.as != OutcomeDeadLetter {
