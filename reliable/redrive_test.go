@@ -340,7 +340,7 @@ func TestReadDeadLetters(t *testing.T) {
 		"null":                   {"null", "reliable: dead letter 1 of the import: it is not a JSON object"},
 		"a list":                 {"[" + line + "]", "reliable: dead letter 1 of the import: it is not a JSON object"},
 		"cut off":                {line + line[:9], "Grüße reliable: dead letter 2 of the import: unexpected EOF"},
-		"a property is too long": {`{"reply_to":"` + strings.Repeat("r", 256) + `"}`, "reliable: dead letter 1 of the import: reliable: the reply-to has 256 bytes"},
+		"a property is too long": {`{"body":"","reply_to":"` + strings.Repeat("r", 256) + `"}`, "reliable: dead letter 1 of the import: reliable: the reply-to has 256 bytes"},
 		"no such property":       {`{"empty":["colour"]}`, `reliable: dead letter 1 of the import: empty: "colour" is not a property`},
 	} {
 		got, failed := "", false

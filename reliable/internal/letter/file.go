@@ -11,6 +11,9 @@ import (
 	"github.com/warrenmq/warren/internal/core/deadletter"
 )
 
+// errNoBody: every export writes the body, so a line without one has lost it.
+var errNoBody = errors.New(`it has neither body nor body_base64; an empty message has "body":""`)
+
 // File returns the letters of an export. They are JSON objects in UTF-8, with any white space
 // between and in them. If there is an error, it comes last.
 func File(r io.Reader) iter.Seq2[deadletter.Letter, error] {
@@ -23,6 +26,9 @@ func File(r io.Reader) iter.Seq2[deadletter.Letter, error] {
 		for decoder := json.NewDecoder(text); ; {
 			var l deadletter.Letter
 			err := decoder.Decode(&l)
+			if err == nil && l.Body == nil {
+				err = errNoBody
+			}
 			if errors.Is(err, io.EOF) || !yield(l, err) || err != nil {
 				return
 			}
