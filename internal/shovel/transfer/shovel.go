@@ -7,6 +7,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	fields "github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/deadletter"
 	"github.com/warrenmq/warren/internal/mover"
 	"github.com/warrenmq/warren/internal/shovel"
 )
@@ -70,6 +71,8 @@ func declare(conn *amqp.Connection, queue string, e *shovel.End) (ready int, err
 func (w *worker) copyOf(d *amqp.Delivery, from, to string) mover.Copy {
 	e, own := &w.spec.Target, mover.Route{Exchange: d.Exchange, Key: d.RoutingKey}
 	c := mover.Copy{To: own, ByCC: e.Queue == "", DropHead: true, Message: mover.Message(d)}
+	// A dead letter has passed deduplication before it died. If the shovel takes it back, its twin is itself.
+	c.Again = d.Headers["x-death"] != nil || d.Headers[deadletter.HeaderReason] != nil
 	if e.HasExchange {
 		c.To.Exchange = e.Exchange
 	}
