@@ -161,6 +161,7 @@ func (d *notedDir) checkpoint() {
 	before, ballast := mark(), &windowQueue{name: "ballast"}
 	ballast.publish(d.t, d.ch, 90)
 	ballast.take(d.t, d.ch, 90)
+	d.count(ballast.name) // its answer says that the broker has read the last acknowledgement
 	if code := d.s.terminate(); code != 0 || mark() == before {
 		d.t.Fatalf("exit status %d, and the checkpoint is %q after %q", code, mark(), before)
 	}
