@@ -31,7 +31,8 @@ type Config struct {
 	// Users are the users who can log in. Empty means guest with password guest. With a data
 	// directory, users that were added, changed or deleted at run time (PutUser, DeleteUser) stay
 	// that way after a restart; a changed or deleted user returns to what is configured here once
-	// you edit its entry.
+	// you edit its entry. Guest is added to a directory that was set up with other users only if it
+	// is among LoopbackUsers.
 	Users []User
 	// LoopbackUsers are the names of users who can log in from loopback addresses only. Nil means
 	// guest; an empty slice that is not nil restricts nobody.

@@ -142,14 +142,34 @@ func (c *Config) configured(last engine.LastConfigured) (entries []catalog.Entry
 	for _, v := range c.VHosts {
 		entries = append(entries, catalog.VHost{DefaultQueueType: c.DefaultQueueType}.Entry(v))
 	}
+	used := slices.ContainsFunc(entries, func(e catalog.Entry) bool { _, ok := last(e.Key); return ok })
 	for _, u := range c.Users {
-		if _, before := last(catalog.Key{Kind: catalog.Users, Name: u.Name}); (c.guestOnly || u.UnlessDefinitions) && c.DefinitionsFile != "" && !before {
+		_, before := last(catalog.Key{Kind: catalog.Users, Name: u.Name})
+		if (c.guestOnly || u.UnlessDefinitions) && c.DefinitionsFile != "" && !before {
 			continue // the file has the users; see Broker.loadDefinitions
+		}
+		if c.guestOnly && used && !before && !c.allowLateGuest() {
+			continue
 		}
 		of, _ := u.entries(last)
 		entries = append(entries, of...)
 	}
 	return entries
+}
+
+// allowLateGuest reports whether the default user may be added to a data directory that was set up
+// with other users, and logs the decision. A variable that got lost must not open the broker to
+// other machines with a password that everybody knows.
+func (c *Config) allowLateGuest() bool {
+	local := slices.Contains(c.LoopbackUsers, auth.GuestName)
+	result := "guest is not created, because other machines could log in with it; configure a user"
+	if local {
+		result = "guest is created, with the password guest, for this machine only"
+	}
+	if c.Logger != nil {
+		c.Logger.Warn("the configuration names no user any more, so its earlier users are deleted unless they were changed at run time; " + result)
+	}
+	return local
 }
 
 // checkUsers returns what is wrong with the configured users.

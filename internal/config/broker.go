@@ -16,8 +16,8 @@ func (c *Config) Broker(logger *slog.Logger, version string) broker.Config {
 		users[i] = broker.User{Name: u.Name, Password: u.Password, PasswordHash: u.Hash, NoPassword: u.Password == "" && u.Hash == "", VHosts: u.Vhosts, Permissions: u.Permissions, Tags: u.Tags,
 			UnlessDefinitions: u.UnlessDefinitions}
 	}
-	if c.defaultUsers && c.Definitions != "" {
-		users = nil // the broker decides whether the users of the file replace them
+	if c.defaultUsers {
+		users = nil // the broker decides whether definitions or the data directory rule them out
 	}
 	heartbeat := c.Limits.Heartbeat
 	if heartbeat == 0 {

@@ -67,6 +67,9 @@ func authUsers(t *testing.T, c *Config) *auth.Users {
 	for _, v := range b.VHosts {
 		put(catalog.VHost{}.Entry(v))
 	}
+	if len(b.Users) == 0 {
+		b.Users = broker.Defaults().Users
+	}
 	for _, u := range b.Users {
 		user, err := auth.HashedUser(u.PasswordHash)
 		if u.PasswordHash == "" {
