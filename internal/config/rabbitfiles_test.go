@@ -168,6 +168,35 @@ func TestEnabledPlugins(t *testing.T) {
 	}
 }
 
+func TestWithoutThePrometheusPluginTheManagementPortHasNoMetrics(t *testing.T) {
+	for _, x := range []struct {
+		files folder
+		apart bool
+	}{
+		{folder{"enabled_plugins": "[rabbitmq_management]."}, true},
+		{folder{"enabled_plugins": "[rabbitmq_management,rabbitmq_prometheus]."}, false},
+		{folder{"enabled_plugins": "[rabbitmq_management].", "$WARREN_METRICS_APART": "false"}, false},
+	} {
+		if got := x.files.inImage(t).HTTP.MetricsApart; got != x.apart {
+			t.Errorf("%q: metrics_apart is %v", x.files, got)
+		}
+	}
+}
+
+func TestAnAddressAmongTheOptionsOfSocketsIsNotDropped(t *testing.T) {
+	for terms, refused := range map[string]bool{
+		`rabbit, [{tcp_listen_options, [binary, {backlog, 128}]}]`:      false,
+		`rabbit, [{tcp_listen_options, [binary, {ip, {127,0,0,1}}]}]`:   true,
+		`rabbit, [{tcp_listen_options, [{bind_to_device, <<"lo">>}]}]`:  true,
+		`kernel, [{inet_default_listen_options, [{ifaddr, loopback}]}]`: true,
+	} {
+		_, err := folder{"advanced.config": "[{" + terms + "}]."}.load(t, Sources{RabbitDir: "."})
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "put the address into each listener") {
+			t.Errorf("%s: %v", terms, err)
+		}
+	}
+}
+
 // termEntries returns the lines of a rabbitmq.conf that say what the terms say.
 func termEntries(text string) (lines []string, c *Config, err error) {
 	f := newRabbitFiles(base(), Sources{})

@@ -29,9 +29,17 @@ func (f *rabbitFiles) readPlugins() error {
 			f.note(place, name, cmp.Or(definitions.UnneededPlugins()[name], "warren has no such plugin"))
 		}
 	}
+	closed := map[string]string{}
+	if !management {
+		closed["management"] = off
+	}
+	if !metrics {
+		// The port of the management API would show the names of all queues without a login.
+		closed["metrics"], closed["metrics_apart"] = off, "true"
+	}
 	for _, s := range Settings() {
-		if (s.Key == "management" && !management || s.Key == "metrics" && !metrics) && !f.c.Named(s.Key) {
-			if err := f.c.apply(s, []string{off}, place); err != nil {
+		if value, ok := closed[s.Key]; ok && !f.c.Named(s.Key) {
+			if err := f.c.apply(s, []string{value}, place); err != nil {
 				return err
 			}
 		}

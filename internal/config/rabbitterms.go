@@ -112,6 +112,10 @@ func (w *termWriter) refuse(path string, t erlterm.Term, why string) {
 }
 
 func (w *termWriter) write(path, key string, t erlterm.Term) {
+	if (path == "rabbit.tcp_listen_options" || path == "kernel.inet_default_listen_options") && slices.ContainsFunc(t.Items, narrowsListener) {
+		w.refuse(path, t, "warren takes no address or device from here; put the address into each listener, as in listeners.tcp.default = 127.0.0.1:5672")
+		return
+	}
 	if why := idleTerm(path); why != "" {
 		w.f.note(w.place(t), strings.ReplaceAll(path, "\x00", "."), why)
 		return
@@ -123,6 +127,12 @@ func (w *termWriter) write(path, key string, t erlterm.Term) {
 	if !w.writeList(path, key, t) && !w.writeValue(path, key, t) && !w.writePlain(path, key, t) {
 		w.refuse(path, t, "warren does not understand this term; write the setting as rabbitmq.conf has it")
 	}
+}
+
+// narrowsListener reports whether an option of a socket limits where clients can come from.
+func narrowsListener(option erlterm.Term) bool {
+	name, _, _ := erlangPair(option)
+	return slices.Contains([]string{"ip", "ifaddr", "bind_to_device", "netns"}, name)
 }
 
 // writePlain writes the forms that most settings have: a value, an address, a list of values, or
