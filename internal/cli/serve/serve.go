@@ -75,6 +75,7 @@ broker has the user guest with the password guest, who can only log in from this
 			if print {
 				return c.Print(cmd.OutOrStdout())
 			}
+			unmapProgram()
 			return serve(cmd.Context(), c, prepare, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
