@@ -55,8 +55,11 @@ func TestUserUnlessDefinitions(t *testing.T) {
 		defer shutdown(t, b)
 		return statusFor(b, "first", "/api/whoami")
 	}
-	if dir := t.TempDir(); start(dir, file) != 401 || start(dir, file) != 401 {
-		t.Error("the user was created beside definitions")
+	twice := t.TempDir()
+	for i := range 2 {
+		if start(twice, file) != 401 {
+			t.Errorf("start %d has created the user beside definitions", i+1)
+		}
 	}
 	if dir := t.TempDir(); start(dir, "") != 200 || start(dir, file) != 200 {
 		t.Error("the user of an earlier start is gone")
