@@ -93,9 +93,9 @@ func (f *Filter) Matches(d *DeadLetter) bool {
 type DeadLetters struct {
 	client   *Client
 	queue    string
-	without  bool // a queue that does not exist counts as empty
-	ours     bool // this package declares the queue
-	warn     func(string)
+	without  bool          // a queue that does not exist counts as empty
+	ours     bool          // this package declares the queue
+	warn     *func(string) // a pointer, so that the struct stays comparable
 	toTheEnd bool
 }
 
@@ -123,7 +123,7 @@ func (d *DeadLetters) Name() string { return d.queue }
 // broker. It comes before the first such message is sent, also in a dry run, and only once.
 func (d *DeadLetters) OnWarning(warn func(text string)) *DeadLetters {
 	with := *d
-	with.warn = warn
+	with.warn = &warn
 	return &with
 }
 

@@ -47,7 +47,10 @@ func (d *DeadLetters) openTarget(ctx context.Context) (*letterTarget, error) {
 		return nil, err
 	}
 	t := &letterTarget{client: d.client, conn: conn, mover: mover.NewTarget(conn.Connection), extended: mover.Extended(conn.Connection),
-		tell: d.warn, told: map[string]bool{}, untelling: map[string]bool{}}
+		told: map[string]bool{}, untelling: map[string]bool{}}
+	if d.warn != nil {
+		t.tell = *d.warn
+	}
 	if t.tell == nil {
 		t.tell = func(text string) { d.client.config.Logger.Warn(text, "queue", d.queue) }
 	}
