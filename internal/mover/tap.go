@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"strconv"
@@ -21,6 +22,7 @@ func Dial(url string, c amqp.Config) (*amqp.Connection, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.Properties = maps.Clone(c.Properties) // the library writes to it, and callers share one Config
 	dial := c.Dial
 	if dial == nil {
 		dial = amqp.DefaultDial(cmp.Or(time.Duration(uri.ConnectionTimeout)*time.Millisecond, 30*time.Second))
