@@ -288,6 +288,7 @@ func (a *audit) admit(e *entry, q *queue) {
 	e.stay = &stay{step: a.w.steps, since: a.before.at, vague: a.after.at.Sub(a.before.at), keyedBy: q.keyedBy(a.w.oldFormat), unranked: a.w.oldFormat,
 		reached: map[*past]bool{}, perhaps: map[*past]bool{}}
 	e.published = e.life == "" && !e.released && slices.ContainsFunc(a.publishes, func(p *publish) bool { return p.message == e.message })
+	e.nacked = slices.ContainsFunc(a.publishes, func(p *publish) bool { return p.message == e.message && p.answer == nacked })
 	ttl := q.ttl(e.flight)
 	if was := a.before.queues[q.Name]; was != nil && was.ttl(e.flight) != ttl {
 		e.vague = time.Hour // it may have arrived before the policy
@@ -449,6 +450,9 @@ func (a *audit) departure(f flight, e *entry, q *queue) verdict {
 		return found()
 	}
 	if a.crash && !e.published && a.before.at.Sub(e.since) < e.vague+syncedAfter { // the crash may have undone its arrival
+		if e.nacked { // the dead letter of a refused publish: nobody has promised it, and it has no earlier place
+			return found()
+		}
 		for _, p := range a.w.unsynced {
 			if p.message == e.message && p.replayed {
 				return found()

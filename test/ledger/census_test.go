@@ -83,6 +83,7 @@ type entry struct {
 type stay struct {
 	step       int  // in which it arrived; 0 if a crash has brought it back, -1 if it is back for the key that it held
 	published  bool // it came straight from its publisher
+	nacked     bool // it arrived while its publisher got a nack
 	keyedBy    string
 	unranked   bool   // it arrived in a format in which quorum queues have no priorities
 	movedWith  string // the key by which a job has sent it to the exchange that delays it
