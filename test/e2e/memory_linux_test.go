@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -51,8 +53,28 @@ func connectionsAllowed(t *testing.T, want int) int {
 	return int(min(uint64(want), max(l.Cur, others)-others))
 }
 
+// copyByPages copies the binary a page at a time. Linux keeps a file that was written in large pieces in large folios, and
+// maps a whole folio for one byte. That adds up to 5 MB to what is resident, depending on how the linker happened to write.
+func copyByPages(t *testing.T) string {
+	program, err := os.ReadFile(binary())
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := os.OpenFile(filepath.Join(t.TempDir(), "warren"), os.O_WRONLY|os.O_CREATE, 0o700)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for page := range slices.Chunk(program, os.Getpagesize()) {
+		if _, err := f.Write(page); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return f.Name()
+}
+
 func TestResidentMemory(t *testing.T) {
-	s := serve(t, "--memory", "--listen", "127.0.0.1:0", "--log-level", "warn")
+	s := serveBy(t, []string{copyByPages(t)}, "--memory", "--listen", "127.0.0.1:0", "--log-level", "warn")
 	idle := s.residentBytes()
 	t.Logf("idle: %d KiB resident", idle>>10)
 	if idle > idleBytes {
