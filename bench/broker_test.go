@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/internal/loadgen"
+	"github.com/warrenmq/warren/internal/client/loadgen"
 )
 
 // listen starts a broker on a loopback port for the length of a test, in memory if dir

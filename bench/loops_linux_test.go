@@ -12,11 +12,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/warrenmq/warren/internal/amqpserver"
 	"github.com/warrenmq/warren/internal/auth"
+	"github.com/warrenmq/warren/internal/client/loadgen"
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/engine"
-	"github.com/warrenmq/warren/internal/loadgen"
+	"github.com/warrenmq/warren/internal/protocol/amqp091"
 )
 
 func init() { peers["loops"] = runLoops }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/warrenmq/warren/internal/benchsuite"
+	"github.com/warrenmq/warren/internal/client/benchsuite"
 )
 
 // TestReadme: the table of README.md is the one of the records in results/.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/warrenmq/warren/internal/benchsuite"
-	"github.com/warrenmq/warren/internal/loadgen"
+	"github.com/warrenmq/warren/internal/client/benchsuite"
+	"github.com/warrenmq/warren/internal/client/loadgen"
 )
 
 // BenchmarkRow is each load of the matrix with b.N messages, broker and load in one

@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/warrenmq/warren/internal/amqp"
-	"github.com/warrenmq/warren/internal/benchsuite"
-	"github.com/warrenmq/warren/internal/loadgen"
-	"github.com/warrenmq/warren/internal/wire"
+	"github.com/warrenmq/warren/internal/client/benchsuite"
+	"github.com/warrenmq/warren/internal/client/loadgen"
+	"github.com/warrenmq/warren/internal/core/amqp"
+	"github.com/warrenmq/warren/internal/core/wire"
 )
 
 // peerEnv makes the test program one of its peers instead, so that the processor time and the system

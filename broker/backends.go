@@ -11,7 +11,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/auth"
 	"github.com/warrenmq/warren/internal/auth/httpbackend"
-	"github.com/warrenmq/warren/internal/certificate"
+	"github.com/warrenmq/warren/internal/platform/certificate"
 )
 
 // AuthBackend is one entry of Config.AuthBackends. Each field names a backend: "internal" (the

@@ -9,14 +9,14 @@ import (
 	"net"
 	"sync"
 
-	"github.com/warrenmq/warren/internal/amqpserver"
 	"github.com/warrenmq/warren/internal/auth"
 	"github.com/warrenmq/warren/internal/core/catalog"
-	"github.com/warrenmq/warren/internal/definitions"
-	"github.com/warrenmq/warren/internal/descriptors"
 	"github.com/warrenmq/warren/internal/engine"
-	"github.com/warrenmq/warren/internal/logtail"
-	"github.com/warrenmq/warren/internal/shovel"
+	"github.com/warrenmq/warren/internal/mgmt/definitions"
+	"github.com/warrenmq/warren/internal/mgmt/logtail"
+	"github.com/warrenmq/warren/internal/mgmt/shovel"
+	"github.com/warrenmq/warren/internal/platform/descriptors"
+	"github.com/warrenmq/warren/internal/protocol/amqp091"
 )
 
 // ErrClosed is returned by Serve, Dial and their variants after Shutdown.

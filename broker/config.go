@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/core/status"
-	"github.com/warrenmq/warren/internal/descriptors"
+	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/mgmt"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
-	"github.com/warrenmq/warren/internal/shovel"
-	"github.com/warrenmq/warren/internal/version"
-	"github.com/warrenmq/warren/internal/vfs"
-	"github.com/warrenmq/warren/internal/wire"
+	"github.com/warrenmq/warren/internal/mgmt/shovel"
+	"github.com/warrenmq/warren/internal/platform/descriptors"
+	"github.com/warrenmq/warren/internal/platform/version"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // Config configures a Broker. The zero value works: it has the virtual host "/", the user guest

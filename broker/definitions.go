@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/internal/auth"
+	"github.com/warrenmq/warren/internal/auth/rights"
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/engine"
-	"github.com/warrenmq/warren/internal/rights"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // PutUser adds a user, or replaces the one with the same name. With a data directory the change is

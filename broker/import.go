@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 
 	"github.com/warrenmq/warren/internal/core/catalog"
-	"github.com/warrenmq/warren/internal/definitions"
 	"github.com/warrenmq/warren/internal/engine"
+	"github.com/warrenmq/warren/internal/mgmt/definitions"
 )
 
 // edit adapts the engine's Edit to a definitions.Editor.

@@ -10,7 +10,7 @@ import (
 	"github.com/warrenmq/warren/internal/auth"
 	"github.com/warrenmq/warren/internal/auth/httpbackend"
 	"github.com/warrenmq/warren/internal/auth/ldap"
-	"github.com/warrenmq/warren/internal/certificate"
+	"github.com/warrenmq/warren/internal/platform/certificate"
 )
 
 // AuthLDAP configures the backend "ldap": a directory that checks passwords and decides what users

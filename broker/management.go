@@ -14,21 +14,21 @@ import (
 	"sync"
 	"time"
 
-	"github.com/warrenmq/warren/internal/amqpserver"
 	"github.com/warrenmq/warren/internal/auth"
-	"github.com/warrenmq/warren/internal/clock"
+	"github.com/warrenmq/warren/internal/auth/rights"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/engine/admin"
 	"github.com/warrenmq/warren/internal/engine/queues"
-	"github.com/warrenmq/warren/internal/metrics"
 	"github.com/warrenmq/warren/internal/mgmt"
 	"github.com/warrenmq/warren/internal/mgmt/desk"
 	"github.com/warrenmq/warren/internal/mgmt/desk/jobfile"
 	"github.com/warrenmq/warren/internal/mgmt/history"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
+	"github.com/warrenmq/warren/internal/mgmt/metrics"
+	"github.com/warrenmq/warren/internal/mgmt/ui"
 	"github.com/warrenmq/warren/internal/mgmt/watch"
-	"github.com/warrenmq/warren/internal/rights"
-	"github.com/warrenmq/warren/internal/ui"
+	"github.com/warrenmq/warren/internal/platform/clock"
+	"github.com/warrenmq/warren/internal/protocol/amqp091"
 )
 
 // These are the timeouts and bounds of ServeManagement.

@@ -3,8 +3,8 @@ package broker
 import (
 	"github.com/warrenmq/warren/internal/auth"
 	"github.com/warrenmq/warren/internal/auth/oauth2"
-	"github.com/warrenmq/warren/internal/certificate"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
+	"github.com/warrenmq/warren/internal/platform/certificate"
 )
 
 // AuthOAuth2 configures the backend "oauth2", which accepts signed tokens (JWT). The settings are

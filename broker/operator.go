@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/internal/auth"
+	"github.com/warrenmq/warren/internal/auth/rights"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
-	"github.com/warrenmq/warren/internal/rights"
 )
 
 // operatorName is who acts without a login, in logs and events. RabbitMQ calls its command line tools so.

@@ -10,7 +10,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/internal/certificate/certtest"
+	"github.com/warrenmq/warren/internal/platform/certificate/certtest"
 )
 
 func statusFor(b *broker.Broker, user, path string) int {

@@ -6,12 +6,12 @@ import (
 	"reflect"
 
 	"github.com/warrenmq/warren/internal/auth"
-	"github.com/warrenmq/warren/internal/clock"
+	"github.com/warrenmq/warren/internal/auth/rights"
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/core/exchange"
 	"github.com/warrenmq/warren/internal/mgmt"
-	"github.com/warrenmq/warren/internal/rights"
-	"github.com/warrenmq/warren/internal/shovel"
+	"github.com/warrenmq/warren/internal/mgmt/shovel"
+	"github.com/warrenmq/warren/internal/platform/clock"
 )
 
 // WithShovels returns a Config like c for a broker that runs the shovels in its parameters. It is for "warren serve";

@@ -1,6 +1,6 @@
 package broker
 
-import "github.com/warrenmq/warren/internal/vfs"
+import "github.com/warrenmq/warren/internal/storage/vfs"
 
 // OnFileSystem returns a Config like c that keeps its data on fsys instead of the machine's file
 // system, in log files of logBytes bytes (0 means the default size). It is for package brokertest;

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/warrenmq/warren/internal/amqpserver"
 	"github.com/warrenmq/warren/internal/auth"
-	"github.com/warrenmq/warren/internal/certificate"
 	"github.com/warrenmq/warren/internal/core/status"
+	"github.com/warrenmq/warren/internal/platform/certificate"
+	"github.com/warrenmq/warren/internal/protocol/amqp091"
 )
 
 // TLS configures ServeTLS and ServeManagementTLS: which certificate the broker presents, and

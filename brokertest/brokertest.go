@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // Broker is a broker that runs as long as a test. Its methods can be called from any goroutine.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // memoryDir is the data directory of NewDurable, in the in-memory file system.

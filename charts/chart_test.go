@@ -22,7 +22,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/warrenmq/warren/internal/config"
+	"github.com/warrenmq/warren/internal/cli/config"
 )
 
 // objects are the decoded objects by kind, and by name where there are several.

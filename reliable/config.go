@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/warrenmq/warren/internal/clock"
+	"github.com/warrenmq/warren/internal/platform/clock"
 	"github.com/warrenmq/warren/reliable/dedup"
 	"github.com/warrenmq/warren/reliable/internal/isolate"
 )

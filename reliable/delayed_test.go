@@ -8,7 +8,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/brokertest"
-	"github.com/warrenmq/warren/internal/toolkittest"
+	"github.com/warrenmq/warren/internal/testkit/toolkittest"
 	"github.com/warrenmq/warren/reliable"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/warrenmq/warren/internal/mover"
+	"github.com/warrenmq/warren/internal/client/mover"
 	"github.com/warrenmq/warren/reliable/internal/headers"
 )
 

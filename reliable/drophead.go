@@ -8,7 +8,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/warrenmq/warren/internal/mover"
+	"github.com/warrenmq/warren/internal/client/mover"
 	"github.com/warrenmq/warren/reliable/internal/ending"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/brokertest"
-	"github.com/warrenmq/warren/internal/effort"
-	"github.com/warrenmq/warren/internal/toolkittest"
+	"github.com/warrenmq/warren/internal/testkit/effort"
+	"github.com/warrenmq/warren/internal/testkit/toolkittest"
 	"github.com/warrenmq/warren/reliable"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/brokertest"
-	"github.com/warrenmq/warren/internal/toolkittest"
+	"github.com/warrenmq/warren/internal/testkit/toolkittest"
 	"github.com/warrenmq/warren/reliable"
 )
 

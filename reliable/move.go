@@ -9,7 +9,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/warrenmq/warren/internal/mover"
+	"github.com/warrenmq/warren/internal/client/mover"
 	"github.com/warrenmq/warren/reliable/dedup"
 	"github.com/warrenmq/warren/reliable/internal/headers"
 	"github.com/warrenmq/warren/reliable/internal/sender"

@@ -9,8 +9,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/warrenmq/warren/internal/client/mover"
 	"github.com/warrenmq/warren/internal/core/deadletter"
-	"github.com/warrenmq/warren/internal/mover"
 	"github.com/warrenmq/warren/reliable/internal/ending"
 	"github.com/warrenmq/warren/reliable/internal/headers"
 	"github.com/warrenmq/warren/reliable/internal/letter"

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/internal/certificate/certtest"
+	"github.com/warrenmq/warren/internal/platform/certificate/certtest"
 	"github.com/warrenmq/warren/reliable"
 )
 

@@ -1,6 +1,6 @@
 package auth
 
-import "github.com/warrenmq/warren/internal/amqp"
+import "github.com/warrenmq/warren/internal/core/amqp"
 
 // parseAMQPlain reads a field table without its length prefix. The table has the keys
 // LOGIN and PASSWORD, in any order and among others. As in RabbitMQ, one of the two must

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/warrenmq/warren/internal/amqp"
-	"github.com/warrenmq/warren/internal/rights"
+	"github.com/warrenmq/warren/internal/auth/rights"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 func plain(user, password string) []byte { return []byte("\x00" + user + "\x00" + password) }

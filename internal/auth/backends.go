@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/warrenmq/warren/internal/rights"
+	"github.com/warrenmq/warren/internal/auth/rights"
 )
 
 // Identity is a user who has logged in.

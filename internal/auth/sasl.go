@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // Mechanisms is the space-separated list offered in connection.start.

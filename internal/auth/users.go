@@ -4,9 +4,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/auth/rights"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/catalog"
-	"github.com/warrenmq/warren/internal/rights"
 )
 
 // GuestName is the name and the password of the default user. By default it is the only

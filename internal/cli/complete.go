@@ -13,8 +13,8 @@ import (
 	"github.com/warrenmq/warren/internal/cli/connect"
 	"github.com/warrenmq/warren/internal/cli/ctl"
 	"github.com/warrenmq/warren/internal/cli/datadir"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 	"github.com/warrenmq/warren/internal/core/exchange"
-	"github.com/warrenmq/warren/internal/mgmtclient"
 )
 
 // completeTime limits how long the shell waits for the broker after TAB was pressed.

@@ -161,7 +161,7 @@ func TestReadingChangesNothing(t *testing.T) {
 }
 
 func TestCheckNamesAnOldFormat(t *testing.T) {
-	got := clitest.Run(t, "", "check", "../connection/testdata/data-v4-format2")
+	got := clitest.Run(t, "", "check", "../protocol/amqp091/channel/testdata/data-v4-format2")
 	if got.Code != command.ExitOK || !strings.Contains(got.Stdout, "format 2: until 'warren upgrade-format' these are off: priorities in quorum queues") {
 		t.Errorf("%+v", got)
 	}

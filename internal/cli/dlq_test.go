@@ -23,7 +23,7 @@ import (
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/connect"
 	"github.com/warrenmq/warren/internal/cli/dlq"
-	"github.com/warrenmq/warren/internal/effort"
+	"github.com/warrenmq/warren/internal/testkit/effort"
 )
 
 // deadLetterBench is a work queue with its queue of dead letters, as package reliable

@@ -14,7 +14,7 @@ import (
 	"github.com/warrenmq/warren/internal/cli/clitest"
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/connect"
-	"github.com/warrenmq/warren/internal/mover"
+	"github.com/warrenmq/warren/internal/client/mover"
 )
 
 // countsLooks reports whether the broker is a RabbitMQ before 4.3.

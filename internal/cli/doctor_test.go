@@ -15,8 +15,8 @@ import (
 	"github.com/warrenmq/warren/internal/cli/clitest"
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/connect"
-	"github.com/warrenmq/warren/internal/doctor/checks"
-	"github.com/warrenmq/warren/internal/topoplan"
+	"github.com/warrenmq/warren/internal/client/topoplan"
+	"github.com/warrenmq/warren/internal/mgmt/checks"
 	"github.com/warrenmq/warren/reliable"
 )
 

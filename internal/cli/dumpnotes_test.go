@@ -10,7 +10,7 @@ import (
 
 func TestDumpTellsNotesFromDeaths(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("../connection/testdata/data-v4-format3-notes")); err != nil {
+	if err := os.CopyFS(dir, os.DirFS("../protocol/amqp091/channel/testdata/data-v4-format3-notes")); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ flags, want, not string }{

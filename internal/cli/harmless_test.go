@@ -16,7 +16,7 @@ import (
 	"github.com/warrenmq/warren/internal/cli/clitest"
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/connect"
-	"github.com/warrenmq/warren/internal/doctor"
+	"github.com/warrenmq/warren/internal/client/doctor"
 )
 
 // lengthOf returns the number of ready messages of a queue, or -1 if it does not exist.

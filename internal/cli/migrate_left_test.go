@@ -17,7 +17,7 @@ import (
 	"github.com/warrenmq/warren/brokertest"
 	"github.com/warrenmq/warren/internal/cli/clitest"
 	"github.com/warrenmq/warren/internal/cli/command"
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 )
 
 // migrationEnd is a virtual host of the source or the target.

@@ -15,7 +15,7 @@ import (
 	"github.com/warrenmq/warren/internal/cli/clitest"
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/connect"
-	"github.com/warrenmq/warren/internal/version"
+	"github.com/warrenmq/warren/internal/platform/version"
 )
 
 func TestServe(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/warrenmq/warren/internal/cli/command"
-	"github.com/warrenmq/warren/internal/version"
+	"github.com/warrenmq/warren/internal/platform/version"
 )
 
 // printVersion carries out "warren version" and "warren --version".

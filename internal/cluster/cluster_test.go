@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/warrenmq/warren/internal/certificate/certtest"
 	"github.com/warrenmq/warren/internal/cluster/replica"
+	"github.com/warrenmq/warren/internal/platform/certificate/certtest"
 )
 
 // trio are three nodes in this process, with TLS between them.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/cluster/replica"
 	"github.com/warrenmq/warren/internal/cluster/tree"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // copied runs a copy over connections that break after this many bytes each, and over a last one that does not.

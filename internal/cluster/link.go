@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/warrenmq/warren/internal/cluster/replica"
-	"github.com/warrenmq/warren/internal/version"
+	"github.com/warrenmq/warren/internal/platform/version"
 )
 
 const (

@@ -19,8 +19,8 @@ import (
 	"github.com/warrenmq/warren/internal/cluster/mirror"
 	"github.com/warrenmq/warren/internal/cluster/replica"
 	"github.com/warrenmq/warren/internal/cluster/tree"
-	"github.com/warrenmq/warren/internal/version"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/platform/version"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // Config configures a Node. All fields but those with a default are required.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/cluster/replica"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // LastWrite returns when the stopped node with this Config.Dir has last received something, as far as the times of its

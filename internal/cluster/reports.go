@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/cluster/replica"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // reportTime is the time between two reports. They count for the time called silence.

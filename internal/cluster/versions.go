@@ -3,7 +3,7 @@ package cluster
 import (
 	"fmt"
 
-	"github.com/warrenmq/warren/internal/version"
+	"github.com/warrenmq/warren/internal/platform/version"
 )
 
 // Versions of what nodes send to each other. Two nodes use the newest one that both speak. Whatever an older node would

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // logged is what a node has logged.

@@ -3,7 +3,7 @@ package engine
 import (
 	"context"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // definitions is topology.Memory for all virtual hosts of an engine.

@@ -9,7 +9,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/engine/events"
 	"github.com/warrenmq/warren/internal/engine/queues"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // The catalogue (virtual hosts, users and what belongs to them) is guarded by Engine.mu. A Catalog

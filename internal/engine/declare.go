@@ -1,11 +1,11 @@
 package engine
 
 import (
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/exchange"
 	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/engine/queues"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // FindQueue returns the queue of that name, if the client may take messages from it.

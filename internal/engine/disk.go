@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/engine/durable"
-	"github.com/warrenmq/warren/internal/seglog"
-	"github.com/warrenmq/warren/internal/store"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/seglog"
+	"github.com/warrenmq/warren/internal/storage/store"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // DiskConfig says where and how an engine keeps what has to survive a restart.

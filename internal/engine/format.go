@@ -6,9 +6,9 @@ import (
 
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/core/topology"
+	"github.com/warrenmq/warren/internal/engine/policy"
 	"github.com/warrenmq/warren/internal/engine/queues"
-	"github.com/warrenmq/warren/internal/policy"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // A data directory keeps its format until 'warren upgrade-format', and some features wait for that.

@@ -9,8 +9,8 @@ import (
 	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/engine/durable"
 	"github.com/warrenmq/warren/internal/engine/queues"
-	"github.com/warrenmq/warren/internal/seglog"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/storage/seglog"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // directory looks after the engine's data directory.

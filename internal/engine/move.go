@@ -3,12 +3,12 @@ package engine
 import (
 	"slices"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/exchange"
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/engine/queues"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // routeMove is routeByHeaders for the copy of a message that is being moved; see docs/moving.md.

@@ -3,13 +3,13 @@ package engine
 import (
 	"fmt"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/auth/rights"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/engine/events"
+	"github.com/warrenmq/warren/internal/engine/policy"
 	"github.com/warrenmq/warren/internal/engine/queues"
-	"github.com/warrenmq/warren/internal/policy"
-	"github.com/warrenmq/warren/internal/rights"
 )
 
 // ParkingQueue implements queues.VHost.

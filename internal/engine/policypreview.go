@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/internal/core/catalog"
+	"github.com/warrenmq/warren/internal/engine/policy"
 	"github.com/warrenmq/warren/internal/engine/queues"
-	"github.com/warrenmq/warren/internal/policy"
 )
 
 // PreviewPolicies returns what changes of policies would do in a virtual host, and changes nothing.

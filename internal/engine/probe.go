@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/warrenmq/warren/internal/clock"
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/queue"
@@ -13,7 +12,8 @@ import (
 	"github.com/warrenmq/warren/internal/engine/durable"
 	"github.com/warrenmq/warren/internal/engine/memory"
 	"github.com/warrenmq/warren/internal/engine/queues"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/platform/clock"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // Probe lets tests look into an engine, and trigger by hand what the engine does by itself. Only

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/engine/queues"
 )
 

@@ -3,7 +3,7 @@ package engine
 import (
 	"testing"
 
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // TestSmallLimitBoundsCaches: a small limit lowers what the log and indexes may keep.

@@ -3,14 +3,14 @@ package engine
 import (
 	"log/slog"
 
-	"github.com/warrenmq/warren/internal/amqp"
-	"github.com/warrenmq/warren/internal/clock"
+	"github.com/warrenmq/warren/internal/auth/rights"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/engine/memory"
 	"github.com/warrenmq/warren/internal/engine/queues"
-	"github.com/warrenmq/warren/internal/rights"
-	"github.com/warrenmq/warren/internal/seglog"
+	"github.com/warrenmq/warren/internal/platform/clock"
+	"github.com/warrenmq/warren/internal/storage/seglog"
 )
 
 // Connection is a client's connection as the engine sees it.

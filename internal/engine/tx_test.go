@@ -3,7 +3,7 @@ package engine
 import (
 	"testing"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/engine/memory"
 	"github.com/warrenmq/warren/internal/engine/queues"
 )

@@ -8,16 +8,16 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/auth"
+	"github.com/warrenmq/warren/internal/auth/rights"
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/core/topology"
-	"github.com/warrenmq/warren/internal/definitions"
-	"github.com/warrenmq/warren/internal/logtail"
+	"github.com/warrenmq/warren/internal/mgmt/definitions"
 	"github.com/warrenmq/warren/internal/mgmt/history"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
+	"github.com/warrenmq/warren/internal/mgmt/logtail"
 	"github.com/warrenmq/warren/internal/mgmt/settings"
-	"github.com/warrenmq/warren/internal/rights"
-	"github.com/warrenmq/warren/internal/shovel"
+	"github.com/warrenmq/warren/internal/mgmt/shovel"
 )
 
 // Topology reads what is declared in the virtual hosts. Lists are in no particular order

@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/internal/auth"
-	"github.com/warrenmq/warren/internal/clock"
-	"github.com/warrenmq/warren/internal/connection"
 	"github.com/warrenmq/warren/internal/core/status"
+	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/engine/admin"
-	"github.com/warrenmq/warren/internal/wire"
+	"github.com/warrenmq/warren/internal/platform/clock"
+	"github.com/warrenmq/warren/internal/protocol/amqp091/channel"
 )
 
 // BenchmarkQueues asks about 100,000 queues.

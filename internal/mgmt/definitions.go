@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/internal/core/catalog"
-	"github.com/warrenmq/warren/internal/definitions"
+	"github.com/warrenmq/warren/internal/mgmt/definitions"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
 )
 

@@ -8,15 +8,15 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/exchange"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/core/topology"
-	"github.com/warrenmq/warren/internal/doctor/checks"
+	"github.com/warrenmq/warren/internal/engine/policy"
+	"github.com/warrenmq/warren/internal/mgmt/checks"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
-	"github.com/warrenmq/warren/internal/mgmtclient/rows"
-	"github.com/warrenmq/warren/internal/policy"
-	"github.com/warrenmq/warren/internal/suggest"
+	"github.com/warrenmq/warren/internal/mgmt/rows"
+	"github.com/warrenmq/warren/internal/platform/suggest"
 )
 
 // examinedBytes is about how much memory the examination of one queue takes.

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/warrenmq/warren/internal/doctor/checks"
+	"github.com/warrenmq/warren/internal/mgmt/checks"
 )
 
 // TestDoctor: the broker finds mistakes in itself, and tells each user only of what that user may see.

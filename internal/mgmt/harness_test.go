@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/auth"
-	"github.com/warrenmq/warren/internal/connection"
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/core/status"
-	"github.com/warrenmq/warren/internal/definitions"
+	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/engine/admin"
-	"github.com/warrenmq/warren/internal/wire"
+	"github.com/warrenmq/warren/internal/mgmt/definitions"
+	"github.com/warrenmq/warren/internal/protocol/amqp091/channel"
 )
 
 // rig is an API over an engine, without sockets.

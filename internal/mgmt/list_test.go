@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/warrenmq/warren/internal/amqp"
-	"github.com/warrenmq/warren/internal/connection"
+	"github.com/warrenmq/warren/internal/auth/rights"
+	"github.com/warrenmq/warren/internal/core/amqp"
+	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine/admin"
-	"github.com/warrenmq/warren/internal/rights"
-	"github.com/warrenmq/warren/internal/wire"
+	"github.com/warrenmq/warren/internal/protocol/amqp091/channel"
 )
 
 func TestPages(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
+	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
-	"github.com/warrenmq/warren/internal/wire"
 )
 
 func getBody(count int, ackmode string) string {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/core/status"
-	"github.com/warrenmq/warren/internal/metrics"
+	"github.com/warrenmq/warren/internal/mgmt/metrics"
 )
 
 // shown is the broker as the metrics need it.

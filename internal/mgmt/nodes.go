@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/warrenmq/warren/internal/definitions"
-	"github.com/warrenmq/warren/internal/descriptors"
+	"github.com/warrenmq/warren/internal/mgmt/definitions"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
+	"github.com/warrenmq/warren/internal/platform/descriptors"
 )
 
 func itoa(n int) string { return strconv.Itoa(n) }

@@ -8,9 +8,9 @@ import (
 	"github.com/warrenmq/warren/internal/core/exchange"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/core/topology"
+	"github.com/warrenmq/warren/internal/engine/policy"
 	"github.com/warrenmq/warren/internal/mgmt/history"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
-	"github.com/warrenmq/warren/internal/policy"
 )
 
 // queueHandle stores its names, because lists are sorted by them.

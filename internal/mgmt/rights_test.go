@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/warrenmq/warren/internal/wire"
+	"github.com/warrenmq/warren/internal/core/wire"
 )
 
 // TestOwnPermissions: everybody who may use the API sees what they may do, and not what others may.

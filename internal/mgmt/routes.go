@@ -4,8 +4,8 @@ import (
 	"net/http"
 
 	"github.com/warrenmq/warren/internal/core/exchange"
-	"github.com/warrenmq/warren/internal/metrics"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
+	"github.com/warrenmq/warren/internal/mgmt/metrics"
 	"github.com/warrenmq/warren/internal/mgmt/settings"
 )
 

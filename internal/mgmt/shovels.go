@@ -7,7 +7,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
-	"github.com/warrenmq/warren/internal/shovel"
+	"github.com/warrenmq/warren/internal/mgmt/shovel"
 )
 
 // addShovelRoutes adds the paths of RabbitMQ's plugin rabbitmq_shovel_management.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/warrenmq/warren/internal/clock"
+	"github.com/warrenmq/warren/internal/platform/clock"
 	"github.com/warrenmq/warren/reliable/internal/isolate"
 )
 

@@ -3,7 +3,7 @@ package reliabletest
 import (
 	"fmt"
 
-	"github.com/warrenmq/warren/internal/wire"
+	"github.com/warrenmq/warren/internal/core/wire"
 )
 
 // Point is a moment in the life of a message at which CutAt can cut a connection.

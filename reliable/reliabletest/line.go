@@ -5,7 +5,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/warrenmq/warren/internal/wire"
+	"github.com/warrenmq/warren/internal/core/wire"
 )
 
 // errCut is the error that a client gets after a Fault has cut its connection.

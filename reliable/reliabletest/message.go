@@ -9,7 +9,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	values "github.com/warrenmq/warren/internal/amqp"
+	values "github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/reliable"
 )
 

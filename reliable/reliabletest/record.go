@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/warrenmq/warren/internal/wire"
+	"github.com/warrenmq/warren/internal/core/wire"
 )
 
 // record is everything that has happened on all lines.

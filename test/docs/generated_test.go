@@ -12,11 +12,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/warrenmq/warren/internal/cli/config"
 	"github.com/warrenmq/warren/internal/cli/ctl"
-	"github.com/warrenmq/warren/internal/config"
 	"github.com/warrenmq/warren/internal/core/topology"
-	"github.com/warrenmq/warren/internal/doctor/checks"
-	"github.com/warrenmq/warren/internal/policy"
+	"github.com/warrenmq/warren/internal/engine/policy"
+	"github.com/warrenmq/warren/internal/mgmt/checks"
 )
 
 // TestGeneratedTables compares the tables that are made from the code with what

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/warrenmq/warren/internal/certificate/certtest"
-	"github.com/warrenmq/warren/internal/effort"
+	"github.com/warrenmq/warren/internal/platform/certificate/certtest"
+	"github.com/warrenmq/warren/internal/testkit/effort"
 )
 
 // network has a namespace for each of some nodes, and a bridge between them, over which this process reaches all nodes.

@@ -11,7 +11,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/warrenmq/warren/internal/effort"
+	"github.com/warrenmq/warren/internal/testkit/effort"
 )
 
 const (

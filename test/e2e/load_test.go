@@ -12,8 +12,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/warrenmq/warren/internal/loadgen"
-	"github.com/warrenmq/warren/internal/wire"
+	"github.com/warrenmq/warren/internal/client/loadgen"
+	"github.com/warrenmq/warren/internal/core/wire"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/warrenmq/warren/internal/effort"
+	"github.com/warrenmq/warren/internal/testkit/effort"
 )
 
 const (

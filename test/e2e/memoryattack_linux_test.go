@@ -18,8 +18,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	values "github.com/warrenmq/warren/internal/amqp"
-	"github.com/warrenmq/warren/internal/wire"
+	values "github.com/warrenmq/warren/internal/core/amqp"
+	"github.com/warrenmq/warren/internal/core/wire"
 )
 
 var managementURL = regexp.MustCompile(`http://[^/ ]+`)

@@ -25,7 +25,7 @@ func TestVersionBeforeNotes(t *testing.T) {
 	}
 	fixture := func(t *testing.T) *notedDir {
 		d := &notedDir{t: t, dir: filepath.Join(t.TempDir(), "data"), turns: []uint64{1, 2, 3, 11}}
-		if err := os.CopyFS(d.dir, os.DirFS("../../internal/connection/testdata/data-v4-format3-notes")); err != nil {
+		if err := os.CopyFS(d.dir, os.DirFS("../../internal/protocol/amqp091/channel/testdata/data-v4-format3-notes")); err != nil {
 			t.Fatal(err)
 		}
 		return d
@@ -74,7 +74,7 @@ func TestVersionBeforeNotes(t *testing.T) {
 	})
 }
 
-// notedDir is a copy of the directory that fillWithNotes in internal/connection has made. A body begins with the message's number.
+// notedDir is a copy of the directory that fillWithNotes in internal/protocol/amqp091/channel has made. A body begins with the message's number.
 type notedDir struct {
 	t     *testing.T
 	dir   string

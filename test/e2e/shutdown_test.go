@@ -13,8 +13,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/warrenmq/warren/broker"
-	values "github.com/warrenmq/warren/internal/amqp"
-	"github.com/warrenmq/warren/internal/wire"
+	values "github.com/warrenmq/warren/internal/core/amqp"
+	"github.com/warrenmq/warren/internal/core/wire"
 )
 
 // opened is a broker in this process with a listener.

@@ -8,7 +8,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/warrenmq/warren/internal/effort"
+	"github.com/warrenmq/warren/internal/testkit/effort"
 )
 
 // fill starts a broker and its publishers on a disk that may be too small

@@ -20,8 +20,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/warrenmq/warren/internal/certificate/certtest"
-	"github.com/warrenmq/warren/internal/loadgen"
+	"github.com/warrenmq/warren/internal/client/loadgen"
+	"github.com/warrenmq/warren/internal/platform/certificate/certtest"
 )
 
 // TestStorm has WARREN_E2E_STORM clients connect over TLS all at once, as after a restart, and

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/warrenmq/warren/internal/toolkittest"
+	"github.com/warrenmq/warren/internal/testkit/toolkittest"
 	"github.com/warrenmq/warren/reliable"
 )
 

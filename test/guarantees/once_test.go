@@ -18,7 +18,7 @@ import (
 	"go.etcd.io/bbolt"
 	_ "modernc.org/sqlite" // the driver "sqlite"
 
-	"github.com/warrenmq/warren/internal/toolkittest"
+	"github.com/warrenmq/warren/internal/testkit/toolkittest"
 	"github.com/warrenmq/warren/reliable"
 	"github.com/warrenmq/warren/reliable/dedup/boltstore"
 	"github.com/warrenmq/warren/reliable/dedup/sqlstore"

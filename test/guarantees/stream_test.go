@@ -3,7 +3,7 @@ package guarantees
 import (
 	"testing"
 
-	"github.com/warrenmq/warren/internal/toolkittest"
+	"github.com/warrenmq/warren/internal/testkit/toolkittest"
 	"github.com/warrenmq/warren/reliable"
 )
 

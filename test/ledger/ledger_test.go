@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/warrenmq/warren/internal/effort"
+	"github.com/warrenmq/warren/internal/testkit/effort"
 )
 
 const (

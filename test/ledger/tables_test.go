@@ -8,7 +8,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/core/exchange"
 	"github.com/warrenmq/warren/internal/core/topology"
-	"github.com/warrenmq/warren/internal/policy"
+	"github.com/warrenmq/warren/internal/engine/policy"
 )
 
 // table is a set of arguments, or the definition of a policy.

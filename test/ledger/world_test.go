@@ -15,7 +15,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 const (
@@ -66,7 +66,7 @@ type policyModel struct {
 
 // oldDirectory returns the files of a data directory from before the newest format.
 func oldDirectory(t *testing.T) map[string][]byte {
-	paths, _ := filepath.Glob("../../internal/connection/testdata/data-v4-format2/*")
+	paths, _ := filepath.Glob("../../internal/protocol/amqp091/channel/testdata/data-v4-format2/*")
 	files := map[string][]byte{}
 	for _, path := range paths {
 		content, err := os.ReadFile(path)

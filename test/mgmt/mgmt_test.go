@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/internal/shovel/transfer"
+	"github.com/warrenmq/warren/internal/client/transfer"
 )
 
 // TestRecorded builds the scene on the embedded broker for each list of requests, and

@@ -17,8 +17,8 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/internal/certificate/certtest"
-	"github.com/warrenmq/warren/internal/config"
+	"github.com/warrenmq/warren/internal/cli/config"
+	"github.com/warrenmq/warren/internal/platform/certificate/certtest"
 )
 
 // listeners returns the names that stand for ports in the files, in the order of the ports.

@@ -13,9 +13,9 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/internal/backup"
-	"github.com/warrenmq/warren/internal/backup/s3"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/backup"
+	"github.com/warrenmq/warren/internal/storage/backup/s3"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 func must(t *testing.T, err error) {

@@ -21,9 +21,9 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/warrenmq/warren/internal/backup"
-	"github.com/warrenmq/warren/internal/backup/s3"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/backup"
+	"github.com/warrenmq/warren/internal/storage/backup/s3"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // filled returns the directory of a stopped broker with one large message.

@@ -17,8 +17,8 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
-	"github.com/warrenmq/warren/internal/backup"
-	"github.com/warrenmq/warren/internal/backup/s3"
+	"github.com/warrenmq/warren/internal/storage/backup"
+	"github.com/warrenmq/warren/internal/storage/backup/s3"
 )
 
 const address = "s3://backups/site/warren"

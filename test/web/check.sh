@@ -18,13 +18,13 @@ if ! cmp -s package.json "$tools/package.json"; then
 fi
 bin=$tools/node_modules/.bin
 if [ "${1:-}" = format ]; then
-  exec "$bin/prettier" --config package.json --log-level warn --write "$root/internal/ui/static" .
+  exec "$bin/prettier" --config package.json --log-level warn --write "$root/internal/mgmt/ui/static" .
 fi
 
 # The page has no package.json, so the tools see a copy of it that has one.
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-cp -r package.json tsconfig.json eslint.config.js unit "$root/internal/ui/static" "$work"
+cp -r package.json tsconfig.json eslint.config.js unit "$root/internal/mgmt/ui/static" "$work"
 ln -s "$tools/node_modules" "$work/node_modules"
 (
   cd "$work"

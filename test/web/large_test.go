@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/warrenmq/warren/internal/loadgen"
+	"github.com/warrenmq/warren/internal/client/loadgen"
 )
 
 // TestLarge measures the page of a broker with 10,000 queues, 2,000 connections and 100,000 dead letters. It prints what

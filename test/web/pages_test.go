@@ -51,7 +51,7 @@ var notVisited = map[string]string{
 
 // TestEveryPageIsVisited: a new page has to be added to the lists above.
 func TestEveryPageIsVisited(t *testing.T) {
-	source, err := os.ReadFile("../../internal/ui/static/routes.js")
+	source, err := os.ReadFile("../../internal/mgmt/ui/static/routes.js")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/internal/shovel/transfer"
+	"github.com/warrenmq/warren/internal/client/transfer"
 )
 
 // waitAtMost bounds what hangs, and nothing else.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/warrenmq/warren/internal/version"
+	"github.com/warrenmq/warren/internal/platform/version"
 )
 
 // release is one run of this command.

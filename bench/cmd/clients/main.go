@@ -19,7 +19,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/warrenmq/warren/internal/loadgen"
+	"github.com/warrenmq/warren/internal/client/loadgen"
 )
 
 // broker is one of the brokers that are compared.

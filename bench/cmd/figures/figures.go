@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/warrenmq/warren/internal/benchsuite"
+	"github.com/warrenmq/warren/internal/client/benchsuite"
 )
 
 func perSecond(n uint64, d time.Duration) float64 { return float64(n) / d.Seconds() }

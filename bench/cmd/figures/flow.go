@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/warrenmq/warren/internal/loadgen"
-	"github.com/warrenmq/warren/internal/wire"
+	"github.com/warrenmq/warren/internal/client/loadgen"
+	"github.com/warrenmq/warren/internal/core/wire"
 )
 
 const writeBytes = 64 << 10 // of one write

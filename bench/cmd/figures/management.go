@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/warrenmq/warren/internal/loadgen"
-	"github.com/warrenmq/warren/internal/wire"
+	"github.com/warrenmq/warren/internal/client/loadgen"
+	"github.com/warrenmq/warren/internal/core/wire"
 )
 
 const (

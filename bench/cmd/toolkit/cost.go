@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/warrenmq/warren/internal/loadgen"
+	"github.com/warrenmq/warren/internal/client/loadgen"
 )
 
 // way is one of two ways to do the same. It handles messages until stop says

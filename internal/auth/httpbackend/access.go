@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/warrenmq/warren/internal/auth"
+	"github.com/warrenmq/warren/internal/auth/rights"
 	"github.com/warrenmq/warren/internal/core/exchange"
-	"github.com/warrenmq/warren/internal/rights"
 )
 
 // grants are the permissions of a user who has logged in.

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/auth"
-	"github.com/warrenmq/warren/internal/rights"
+	"github.com/warrenmq/warren/internal/auth/rights"
 )
 
 // Config says which server to ask, and how. Each path is a complete URL.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/auth"
+	"github.com/warrenmq/warren/internal/auth/rights"
 	"github.com/warrenmq/warren/internal/core/exchange"
-	"github.com/warrenmq/warren/internal/rights"
 )
 
 // rig is a backend whose server gives one answer, and counts the questions.

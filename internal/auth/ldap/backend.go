@@ -20,7 +20,7 @@ import (
 	goldap "github.com/go-ldap/ldap/v3"
 
 	"github.com/warrenmq/warren/internal/auth"
-	"github.com/warrenmq/warren/internal/rights"
+	"github.com/warrenmq/warren/internal/auth/rights"
 )
 
 // Config says which directory to ask, and what.

@@ -8,8 +8,8 @@ import (
 
 	goldap "github.com/go-ldap/ldap/v3"
 
-	"github.com/warrenmq/warren/internal/erlterm"
-	"github.com/warrenmq/warren/internal/pattern"
+	"github.com/warrenmq/warren/internal/platform/erlterm"
+	"github.com/warrenmq/warren/internal/platform/pattern"
 )
 
 // parser makes queries of Erlang terms. It refuses what it could not evaluate later.

@@ -8,7 +8,7 @@ import (
 
 	goldap "github.com/go-ldap/ldap/v3"
 
-	"github.com/warrenmq/warren/internal/pattern"
+	"github.com/warrenmq/warren/internal/platform/pattern"
 )
 
 // errUndecided is the result of a query that names an entry or a variable that is not there, or

@@ -19,7 +19,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/warrenmq/warren/internal/auth"
-	"github.com/warrenmq/warren/internal/rights"
+	"github.com/warrenmq/warren/internal/auth/rights"
 )
 
 // Config says which tokens are accepted, and how they are read.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/warrenmq/warren/internal/auth/rights"
 	"github.com/warrenmq/warren/internal/core/exchange"
-	"github.com/warrenmq/warren/internal/rights"
 )
 
 // scopes returns the token's scopes that are for this broker, without their prefix.

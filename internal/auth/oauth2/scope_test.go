@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/warrenmq/warren/internal/auth/rights"
 	"github.com/warrenmq/warren/internal/core/exchange"
-	"github.com/warrenmq/warren/internal/rights"
 )
 
 func testBackend(t testing.TB) *Backend {

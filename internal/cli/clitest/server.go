@@ -9,7 +9,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/cli"
 	"github.com/warrenmq/warren/internal/cli/command"
-	"github.com/warrenmq/warren/internal/version"
+	"github.com/warrenmq/warren/internal/platform/version"
 )
 
 // Server is a running `warren serve`.

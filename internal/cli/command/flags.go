@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/warrenmq/warren/internal/nearest"
+	"github.com/warrenmq/warren/internal/platform/nearest"
 )
 
 // Group is the body of a command that only contains other commands. Without arguments it

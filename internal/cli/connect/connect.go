@@ -17,9 +17,9 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/spf13/cobra"
 
-	"github.com/warrenmq/warren/internal/certificate"
 	"github.com/warrenmq/warren/internal/cli/command"
-	"github.com/warrenmq/warren/internal/wrongport"
+	"github.com/warrenmq/warren/internal/platform/certificate"
+	"github.com/warrenmq/warren/internal/platform/wrongport"
 )
 
 const (

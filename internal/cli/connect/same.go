@@ -12,9 +12,9 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/spf13/cobra"
 
-	"github.com/warrenmq/warren/internal/mgmtclient"
-	"github.com/warrenmq/warren/internal/samebroker"
-	"github.com/warrenmq/warren/internal/suggest"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/samebroker"
+	"github.com/warrenmq/warren/internal/platform/suggest"
 )
 
 // SameBroker returns an error unless api is certain to belong to the broker of t. The error is

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 )
 
 // How long to wait for a broker that is starting, and how often to ask it.

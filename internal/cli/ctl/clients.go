@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/cli/command"
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 )
 
 const byName = "connections and channels are identified by their names, not by Erlang processes"

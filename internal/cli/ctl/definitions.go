@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"github.com/warrenmq/warren/internal/cli/stdio"
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 )
 
 func definitionVerbs() []Verb {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 )
 
 // eventsVerb prints events as lines of JSON, until it is interrupted or the duration is

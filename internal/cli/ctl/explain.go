@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 )
 
 // namedConsumers is how many consumers explain_queue describes. The others are in

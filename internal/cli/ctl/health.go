@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 )
 
 func healthVerbs() []Verb {

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 )
 
 // The limits of users and those of virtual hosts differ only in their paths. Unlike

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/warrenmq/warren/internal/mgmtclient"
-	"github.com/warrenmq/warren/internal/nearest"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
+	"github.com/warrenmq/warren/internal/platform/nearest"
 )
 
 // list describes the output of a list_… verb.

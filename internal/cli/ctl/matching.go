@@ -3,9 +3,9 @@ package ctl
 import (
 	"fmt"
 
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 	"github.com/warrenmq/warren/internal/core/catalog"
-	"github.com/warrenmq/warren/internal/mgmtclient"
-	"github.com/warrenmq/warren/internal/policy"
+	"github.com/warrenmq/warren/internal/engine/policy"
 )
 
 func matchingVerb() Verb {

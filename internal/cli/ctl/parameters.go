@@ -3,7 +3,7 @@ package ctl
 import (
 	"slices"
 
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 )
 
 func parameterVerbs() []Verb {

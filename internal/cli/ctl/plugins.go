@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	brokerstatus "github.com/warrenmq/warren/internal/core/status"
-	"github.com/warrenmq/warren/internal/definitions"
+	"github.com/warrenmq/warren/internal/mgmt/definitions"
 )
 
 func pluginFlags() []flag {

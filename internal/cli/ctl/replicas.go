@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/cli/command"
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 )
 
 // replicaVerbs are those of rabbitmq-queues and rabbitmq-upgrade that the API of RabbitMQ 4

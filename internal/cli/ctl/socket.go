@@ -13,7 +13,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/cli/connect"
 	"github.com/warrenmq/warren/internal/cli/local"
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 )
 
 // preferSocket makes api use the broker's local socket, if the command line means a broker on this machine and names no user.

@@ -3,7 +3,7 @@ package ctl
 import (
 	"net/url"
 
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 )
 
 const asJSON = "structured values such as arguments are printed as JSON, not as Erlang terms"

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 )
 
 func vhostVerbs() []Verb {

@@ -15,12 +15,12 @@ import (
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/stdio"
 	"github.com/warrenmq/warren/internal/core/topology"
-	"github.com/warrenmq/warren/internal/inspect"
 	"github.com/warrenmq/warren/internal/mgmt/desk/jobfile"
-	"github.com/warrenmq/warren/internal/seglog"
-	"github.com/warrenmq/warren/internal/store"
-	"github.com/warrenmq/warren/internal/suggest"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/platform/suggest"
+	"github.com/warrenmq/warren/internal/storage/inspect"
+	"github.com/warrenmq/warren/internal/storage/seglog"
+	"github.com/warrenmq/warren/internal/storage/store"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // CheckCommand is "warren check".

@@ -4,7 +4,7 @@ import (
 	"io"
 
 	"github.com/warrenmq/warren/internal/cli/stdio"
-	"github.com/warrenmq/warren/internal/inspect"
+	"github.com/warrenmq/warren/internal/storage/inspect"
 )
 
 // Programs rely on the names of these fields (docs/durability.md). Fields may be added,

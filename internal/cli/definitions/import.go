@@ -14,10 +14,10 @@ import (
 
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/stdio"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 	"github.com/warrenmq/warren/internal/core/catalog"
-	"github.com/warrenmq/warren/internal/definitions"
 	"github.com/warrenmq/warren/internal/engine"
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/mgmt/definitions"
 )
 
 func indented(raw json.RawMessage) ([]byte, error) {

@@ -3,7 +3,7 @@ package dlq
 import (
 	"testing"
 
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 )
 
 func TestDeliveryLimit(t *testing.T) {

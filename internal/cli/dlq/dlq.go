@@ -12,7 +12,7 @@ import (
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/connect"
 	"github.com/warrenmq/warren/internal/cli/stdio"
-	"github.com/warrenmq/warren/internal/wrongport"
+	"github.com/warrenmq/warren/internal/platform/wrongport"
 	"github.com/warrenmq/warren/reliable"
 )
 

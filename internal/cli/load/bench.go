@@ -17,12 +17,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/warrenmq/warren/internal/amqp"
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/connect"
 	"github.com/warrenmq/warren/internal/cli/stdio"
-	"github.com/warrenmq/warren/internal/loadgen"
-	"github.com/warrenmq/warren/internal/wrongport"
+	"github.com/warrenmq/warren/internal/client/loadgen"
+	"github.com/warrenmq/warren/internal/core/amqp"
+	"github.com/warrenmq/warren/internal/platform/wrongport"
 )
 
 // benching is the bench command with its flags.

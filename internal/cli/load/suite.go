@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/warrenmq/warren/internal/benchsuite"
 	"github.com/warrenmq/warren/internal/cli/command"
+	"github.com/warrenmq/warren/internal/client/benchsuite"
 )
 
 // suiteFlags are the flags of bench that are for --suite and --report.

@@ -9,9 +9,9 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/warrenmq/warren/internal/mgmtclient"
-	"github.com/warrenmq/warren/internal/mover"
-	"github.com/warrenmq/warren/internal/samebroker"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mover"
+	"github.com/warrenmq/warren/internal/client/samebroker"
 )
 
 // check refuses brokers with which a migration would lose messages or report nonsense. It changes nothing.

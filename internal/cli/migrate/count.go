@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/warrenmq/warren/internal/mgmtclient"
-	"github.com/warrenmq/warren/internal/migrate"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/migrate"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/warrenmq/warren/internal/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 )
 
 // never stands for a time limit that a queue does not have.

@@ -11,7 +11,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/internal/cli/stdio"
-	"github.com/warrenmq/warren/internal/migrate"
+	"github.com/warrenmq/warren/internal/client/migrate"
 )
 
 const (

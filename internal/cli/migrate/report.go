@@ -6,7 +6,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/warrenmq/warren/internal/cli/stdio"
-	"github.com/warrenmq/warren/internal/migrate"
+	"github.com/warrenmq/warren/internal/client/migrate"
 )
 
 // notes says why a task has left messages behind, and what has changed in those that it has moved.

@@ -19,9 +19,9 @@ import (
 
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/connect"
-	"github.com/warrenmq/warren/internal/mgmtclient"
-	"github.com/warrenmq/warren/internal/mover"
-	"github.com/warrenmq/warren/internal/shovel/transfer"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/mover"
+	"github.com/warrenmq/warren/internal/client/transfer"
 )
 
 // side is the source or the target.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/warrenmq/warren/internal/mgmtclient"
-	"github.com/warrenmq/warren/internal/migrate"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/migrate"
 )
 
 // layout is what a virtual host of the target is like, as far as that decides how its queues can be filled.

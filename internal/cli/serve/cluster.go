@@ -18,11 +18,11 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/internal/certificate"
+	"github.com/warrenmq/warren/internal/cli/config"
+	"github.com/warrenmq/warren/internal/client/transfer"
 	"github.com/warrenmq/warren/internal/cluster"
-	"github.com/warrenmq/warren/internal/config"
-	"github.com/warrenmq/warren/internal/shovel/transfer"
-	"github.com/warrenmq/warren/internal/version"
+	"github.com/warrenmq/warren/internal/platform/certificate"
+	"github.com/warrenmq/warren/internal/platform/version"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/warrenmq/warren/internal/cli/command"
+	"github.com/warrenmq/warren/internal/cli/config"
 	"github.com/warrenmq/warren/internal/cluster"
 	"github.com/warrenmq/warren/internal/cluster/replica"
-	"github.com/warrenmq/warren/internal/config"
 )
 
 const (

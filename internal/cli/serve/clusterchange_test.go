@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/warrenmq/warren/internal/cli/config"
 	"github.com/warrenmq/warren/internal/cluster/replica"
-	"github.com/warrenmq/warren/internal/config"
 )
 
 // A change that an earlier leader has made is not asked for again, because it would be refused.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/warrenmq/warren/internal/certificate/certtest"
-	"github.com/warrenmq/warren/internal/config"
+	"github.com/warrenmq/warren/internal/cli/config"
+	"github.com/warrenmq/warren/internal/platform/certificate/certtest"
 )
 
 // A node that does not lead reopens its log file on SIGHUP, and reads its certificates again. This one waits for the other nodes.

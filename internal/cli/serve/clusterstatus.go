@@ -17,11 +17,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/warrenmq/warren/internal/certificate"
 	"github.com/warrenmq/warren/internal/cli/command"
+	"github.com/warrenmq/warren/internal/cli/config"
 	"github.com/warrenmq/warren/internal/cluster"
 	"github.com/warrenmq/warren/internal/cluster/replica"
-	"github.com/warrenmq/warren/internal/config"
+	"github.com/warrenmq/warren/internal/platform/certificate"
 )
 
 // askTimeout is how long a node has for its answer.

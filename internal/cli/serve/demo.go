@@ -11,8 +11,8 @@ import (
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/stdio"
-	"github.com/warrenmq/warren/internal/demo"
-	"github.com/warrenmq/warren/internal/version"
+	"github.com/warrenmq/warren/internal/client/demo"
+	"github.com/warrenmq/warren/internal/platform/version"
 )
 
 // demoBroker is a broker inside this process. The demo can kill it.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/warrenmq/warren/internal/config"
+	"github.com/warrenmq/warren/internal/cli/config"
 )
 
 // Most of a broker's heap is data that it has to keep: the indexes of queues. Its garbage

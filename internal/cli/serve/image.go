@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/warrenmq/warren/internal/cli/config"
 	"github.com/warrenmq/warren/internal/cli/local"
 	"github.com/warrenmq/warren/internal/cluster"
-	"github.com/warrenmq/warren/internal/config"
 )
 
 // The places of the container image. It declares only ownVolume as a volume. So something is mounted at RabbitMQ's places only if

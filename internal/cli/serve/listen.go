@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/internal/config"
+	"github.com/warrenmq/warren/internal/cli/config"
 )
 
 // listeners are the open sockets of each service.

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"github.com/warrenmq/warren/internal/config"
+	"github.com/warrenmq/warren/internal/cli/config"
 	"github.com/warrenmq/warren/internal/mgmt"
 )
 

@@ -17,16 +17,16 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/internal/certificate"
 	"github.com/warrenmq/warren/internal/cli/command"
+	"github.com/warrenmq/warren/internal/cli/config"
 	"github.com/warrenmq/warren/internal/cli/local"
-	"github.com/warrenmq/warren/internal/config"
-	"github.com/warrenmq/warren/internal/definitions"
-	"github.com/warrenmq/warren/internal/seglog"
-	"github.com/warrenmq/warren/internal/shovel/transfer"
-	"github.com/warrenmq/warren/internal/store"
-	"github.com/warrenmq/warren/internal/version"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/client/transfer"
+	"github.com/warrenmq/warren/internal/mgmt/definitions"
+	"github.com/warrenmq/warren/internal/platform/certificate"
+	"github.com/warrenmq/warren/internal/platform/version"
+	"github.com/warrenmq/warren/internal/storage/seglog"
+	"github.com/warrenmq/warren/internal/storage/store"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // drainTimeout is how long serve waits for clients to close their connections, and for the log to be

@@ -11,9 +11,9 @@ import (
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/connect"
 	"github.com/warrenmq/warren/internal/cli/stdio"
-	"github.com/warrenmq/warren/internal/doctor"
-	"github.com/warrenmq/warren/internal/mgmtclient"
-	"github.com/warrenmq/warren/internal/suggest"
+	"github.com/warrenmq/warren/internal/client/doctor"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
+	"github.com/warrenmq/warren/internal/platform/suggest"
 )
 
 // examine has the flags of doctor.

@@ -12,8 +12,8 @@ import (
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/connect"
 	"github.com/warrenmq/warren/internal/cli/stdio"
-	"github.com/warrenmq/warren/internal/topoplan"
-	"github.com/warrenmq/warren/internal/version"
+	"github.com/warrenmq/warren/internal/client/topoplan"
+	"github.com/warrenmq/warren/internal/platform/version"
 	"github.com/warrenmq/warren/reliable"
 )
 

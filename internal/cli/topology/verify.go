@@ -10,8 +10,8 @@ import (
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/connect"
 	"github.com/warrenmq/warren/internal/cli/stdio"
-	"github.com/warrenmq/warren/internal/mgmtclient"
-	"github.com/warrenmq/warren/internal/topoplan"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
+	"github.com/warrenmq/warren/internal/client/topoplan"
 )
 
 func verifyCommand() *cobra.Command {

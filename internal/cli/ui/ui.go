@@ -19,7 +19,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/connect"
-	"github.com/warrenmq/warren/internal/uiproxy"
+	"github.com/warrenmq/warren/internal/client/uiproxy"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/warrenmq/warren/internal/cluster/tree"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // file is an open file.

@@ -10,8 +10,8 @@ import (
 	"sync"
 
 	"github.com/warrenmq/warren/internal/cluster/tree"
-	"github.com/warrenmq/warren/internal/scratch"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/scratch"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // Config configures an FS. All fields but Wait are required.

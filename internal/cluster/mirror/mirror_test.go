@@ -7,8 +7,8 @@ import (
 
 	"github.com/warrenmq/warren/internal/cluster/mirror"
 	"github.com/warrenmq/warren/internal/cluster/tree"
-	"github.com/warrenmq/warren/internal/vfs"
-	"github.com/warrenmq/warren/internal/vfs/vfstest"
+	"github.com/warrenmq/warren/internal/storage/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs/vfstest"
 )
 
 // alone returns a file system whose operations take effect at once, as in a cluster without a

@@ -14,8 +14,8 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/warrenmq/warren/internal/seglog"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/seglog"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // Types of records. They are part of the format.

@@ -11,7 +11,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/warrenmq/warren/internal/seglog"
+	"github.com/warrenmq/warren/internal/storage/seglog"
 )
 
 // statePrefix begins the names of the files with saved states. A number follows.

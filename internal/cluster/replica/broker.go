@@ -14,8 +14,8 @@ import (
 
 	"github.com/warrenmq/warren/internal/cluster/raftlog"
 	"github.com/warrenmq/warren/internal/cluster/tree"
-	"github.com/warrenmq/warren/internal/scratch"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/scratch"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // A broker without a cluster has its files in a plain directory. Config.Data makes a cluster of them, and

@@ -8,7 +8,7 @@ import (
 	"testing/cryptotest"
 
 	"github.com/warrenmq/warren/internal/cluster/tree"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // A cluster begins with the files of a broker, and a stopped node gives them back with what was written

@@ -19,7 +19,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/cluster/raftlog"
 	"github.com/warrenmq/warren/internal/cluster/tree"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 const (

@@ -18,8 +18,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/warrenmq/warren/internal/cluster/tree"
-	"github.com/warrenmq/warren/internal/effort"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
+	"github.com/warrenmq/warren/internal/testkit/effort"
 )
 
 // world is a cluster whose parts take turns. Its network loses, doubles and reorders messages, its nodes

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // State is the tree without the contents of its files. It can be stored as JSON.

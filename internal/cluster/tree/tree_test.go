@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // FuzzApply: whatever the operations are, the tree applies them or refuses them, and its state leads to the

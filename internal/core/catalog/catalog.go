@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // Kind says what an Entry defines. The numbers are part of the disk format.

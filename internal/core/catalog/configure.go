@@ -3,7 +3,7 @@ package catalog
 import (
 	"strconv"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // Configure returns the changes that bring a configuration into the catalogue. The rule is: if the

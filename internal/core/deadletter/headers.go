@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // These are the headers in which package reliable records what has happened to a message. None

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // Message is a message as its queue delivers it.

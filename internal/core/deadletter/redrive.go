@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // RedriveOptions say how a letter is sent back.

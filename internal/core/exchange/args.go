@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // EncodeArgs encodes binding arguments as a comparable string, which is empty for no

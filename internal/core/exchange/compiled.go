@@ -1,6 +1,6 @@
 package exchange
 
-import "github.com/warrenmq/warren/internal/amqp"
+import "github.com/warrenmq/warren/internal/core/amqp"
 
 // compiled is a list of bindings in the form B, which a type of exchange goes through for
 // each message. Adding and removing take O(1).

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"strconv"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // Dedup says how an exchange recognises duplicates. Two messages are duplicates if the same

@@ -1,6 +1,6 @@
 package exchange
 
-import "github.com/warrenmq/warren/internal/amqp"
+import "github.com/warrenmq/warren/internal/core/amqp"
 
 // lavinDelayed is LavinMQ's name for the type Delayed.
 const lavinDelayed Type = "x-delayed-exchange"

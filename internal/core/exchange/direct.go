@@ -1,6 +1,6 @@
 package exchange
 
-import "github.com/warrenmq/warren/internal/amqp"
+import "github.com/warrenmq/warren/internal/core/amqp"
 
 // direct routes by exact key.
 type direct struct {

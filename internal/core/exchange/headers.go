@@ -6,7 +6,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // headers routes by the message's header table. The arguments of a binding name the headers

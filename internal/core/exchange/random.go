@@ -1,6 +1,6 @@
 package exchange
 
-import "github.com/warrenmq/warren/internal/amqp"
+import "github.com/warrenmq/warren/internal/core/amqp"
 
 // random sends each message along one of its bindings, chosen at random. It implements
 // RabbitMQ's x-random, and also x-local-random, which accepts fewer bindings.

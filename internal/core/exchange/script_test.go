@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/warrenmq/warren/internal/amqp"
-	"github.com/warrenmq/warren/internal/script"
+	"github.com/warrenmq/warren/internal/core/amqp"
+	"github.com/warrenmq/warren/internal/testkit/script"
 )
 
 // TestScripts runs testdata/*.txt, which read as this package's specification.

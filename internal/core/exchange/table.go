@@ -1,6 +1,6 @@
 package exchange
 
-import "github.com/warrenmq/warren/internal/amqp"
+import "github.com/warrenmq/warren/internal/core/amqp"
 
 // DestKind is the kind of a binding's destination.
 type DestKind uint8

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // Term formats a field value as RabbitMQ prints it in an error text: as an Erlang term,

@@ -3,7 +3,7 @@ package exchange
 import (
 	"strings"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // topic routes by patterns over the dot-separated words of the key. '*' stands for one

@@ -1,6 +1,6 @@
 package exchange
 
-import "github.com/warrenmq/warren/internal/amqp"
+import "github.com/warrenmq/warren/internal/core/amqp"
 
 // Type is the name of an exchange type, as in exchange.declare.
 type Type string

@@ -1,6 +1,6 @@
 package message
 
-import "github.com/warrenmq/warren/internal/amqp"
+import "github.com/warrenmq/warren/internal/core/amqp"
 
 // Headers that tell a consumer how often a message has come back to its quorum
 // queue (RabbitMQ documentation, "Quorum Queues", "Poison Message Handling").

@@ -1,6 +1,6 @@
 package message
 
-import "github.com/warrenmq/warren/internal/amqp"
+import "github.com/warrenmq/warren/internal/core/amqp"
 
 // Death says where and why a message died.
 type Death struct {

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 const (

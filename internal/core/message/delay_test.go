@@ -3,7 +3,7 @@ package message
 import (
 	"testing"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // A message that has waited shows for how long, and is not delayed again.

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // erlangColumns is the line width at which RabbitMQ wraps terms in its texts.

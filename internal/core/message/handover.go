@@ -1,6 +1,6 @@
 package message
 
-import "github.com/warrenmq/warren/internal/amqp"
+import "github.com/warrenmq/warren/internal/core/amqp"
 
 // delayLeftHeader tells a consumer that moves a delayed message to another broker how many milliseconds the message still
 // has to wait. It is a duration and not a time, so the clocks of the two brokers need not agree.

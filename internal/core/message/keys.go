@@ -1,7 +1,7 @@
 package message
 
 import (
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // ExtraKeys appends the routing keys in the CC and BCC headers (RabbitMQ's sender-selected

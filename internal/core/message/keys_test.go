@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 func rawHeaders(h amqp.Table) []byte { return amqp.AppendTable(nil, h)[4:] }

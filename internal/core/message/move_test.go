@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // Whatever a client sends with a MoveHeader, the stored copy is a valid record with the same body, the same other

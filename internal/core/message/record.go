@@ -3,8 +3,8 @@ package message
 import (
 	"encoding/binary"
 
-	"github.com/warrenmq/warren/internal/amqp"
-	"github.com/warrenmq/warren/internal/wire"
+	"github.com/warrenmq/warren/internal/core/amqp"
+	"github.com/warrenmq/warren/internal/core/wire"
 )
 
 // Record is a stored message. It consists of the received frames of its publish, one after

@@ -1,6 +1,6 @@
 package message
 
-import "github.com/warrenmq/warren/internal/amqp"
+import "github.com/warrenmq/warren/internal/core/amqp"
 
 // TraceExchange receives the copies that a virtual host's firehose makes.
 const TraceExchange = "amq.rabbitmq.trace"

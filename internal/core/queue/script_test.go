@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/warrenmq/warren/internal/script"
+	"github.com/warrenmq/warren/internal/testkit/script"
 )
 
 // TestScripts runs testdata/*.txt, which read as this package's specification.

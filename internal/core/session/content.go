@@ -3,8 +3,8 @@ package session
 import (
 	"encoding/binary"
 
-	"github.com/warrenmq/warren/internal/amqp"
-	"github.com/warrenmq/warren/internal/wire"
+	"github.com/warrenmq/warren/internal/core/amqp"
+	"github.com/warrenmq/warren/internal/core/wire"
 )
 
 // mergeBelow is the payload size below which a body frame is merged with its neighbour,

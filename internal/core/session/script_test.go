@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/internal/core/status"
-	"github.com/warrenmq/warren/internal/script"
+	"github.com/warrenmq/warren/internal/testkit/script"
 )
 
 // runScript runs a file of commands of which each gives one answer at most.

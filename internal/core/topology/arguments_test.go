@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // The table is complete: names and policy keys are unique, every type compares its

@@ -3,7 +3,7 @@ package topology
 import (
 	"fmt"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/exchange"
 )
 

@@ -2,7 +2,7 @@ package durable
 
 import (
 	"github.com/warrenmq/warren/internal/core/queue"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // Checkpoint writes the topology and the queues' indexes to a file, so that the next start reads

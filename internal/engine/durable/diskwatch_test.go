@@ -3,8 +3,8 @@ package durable
 import (
 	"testing"
 
-	"github.com/warrenmq/warren/internal/store"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/store"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // alarmed is an engine of which only the disk alarm is needed.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/internal/core/queue"
-	"github.com/warrenmq/warren/internal/store"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/store"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // The index of a queue takes 16 bytes per message. When all indexes together exceed a budget, the

@@ -3,7 +3,7 @@ package durable
 import (
 	"testing"
 
-	"github.com/warrenmq/warren/internal/seglog"
+	"github.com/warrenmq/warren/internal/storage/seglog"
 )
 
 // TestReplayTooLong: much log, or many files, want a checkpoint before anything else.

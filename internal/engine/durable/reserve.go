@@ -2,7 +2,7 @@ package durable
 
 import (
 	"github.com/warrenmq/warren/internal/core/queue"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // On a full disk, space is freed by a checkpoint, after which older log files can be deleted. But

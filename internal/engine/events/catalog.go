@@ -3,7 +3,7 @@ package events
 import (
 	"bytes"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/catalog"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/core/status"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // Budget counts what clients make the broker keep in memory, against one limit. The arena counts

@@ -6,8 +6,8 @@ import (
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/status"
-	"github.com/warrenmq/warren/internal/store"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/store"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // Browsing reads messages and leaves them in their place. It locks the queue while it copies one

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/internal/core/queue"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // Transaction applies a client's transaction: all its publishes and everything that it settles. All

@@ -5,7 +5,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/queue"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // Many messages of an exchange that delays them can be due at the same time. They are moved in batches, like a

@@ -5,7 +5,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/status"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // Enqueue puts a batch of messages into all of queues, which are in ascending order and without

@@ -2,7 +2,7 @@ package queues
 
 import (
 	"github.com/warrenmq/warren/internal/core/queue"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // sweepFloorBytes is how much memory bodies have to take before any of them are evacuated. With

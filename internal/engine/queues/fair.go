@@ -2,7 +2,7 @@ package queues
 
 import (
 	"github.com/warrenmq/warren/internal/core/queue"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // A queue with x-fair-by delivers messages with different values of a header in turn. One with x-key

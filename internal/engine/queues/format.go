@@ -1,8 +1,8 @@
 package queues
 
 import (
-	"github.com/warrenmq/warren/internal/policy"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/engine/policy"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // Withheld returns the policy key of a feature that the queue would have with these policies, and

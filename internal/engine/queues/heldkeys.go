@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/queue"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // With x-key-on-dead: hold, messages wait while one with the same key is a dead letter. See queue/heldkeys.go.

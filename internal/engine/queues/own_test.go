@@ -3,7 +3,7 @@ package queues
 import (
 	"testing"
 
-	"github.com/warrenmq/warren/internal/clock"
+	"github.com/warrenmq/warren/internal/platform/clock"
 )
 
 type noOwner struct{ Owner }

@@ -1,10 +1,10 @@
 package queues
 
 import (
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/topology"
-	"github.com/warrenmq/warren/internal/policy"
+	"github.com/warrenmq/warren/internal/engine/policy"
 )
 
 // What is parked stays parked. A queue is a parking queue from the moment at which the broker parks a message in it, until its

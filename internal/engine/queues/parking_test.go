@@ -3,11 +3,11 @@ package queues
 import (
 	"testing"
 
-	"github.com/warrenmq/warren/internal/clock"
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/topology"
-	"github.com/warrenmq/warren/internal/policy"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/engine/policy"
+	"github.com/warrenmq/warren/internal/platform/clock"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // usedAgain is an engine that finds each expired queue in use again.

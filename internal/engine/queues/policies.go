@@ -1,11 +1,11 @@
 package queues
 
 import (
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/topology"
-	"github.com/warrenmq/warren/internal/policy"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/engine/policy"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // Reconfigure applies a change of policies to the queue. New settings take effect at once: messages

@@ -5,12 +5,12 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/engine/durable"
-	"github.com/warrenmq/warren/internal/policy"
+	"github.com/warrenmq/warren/internal/engine/policy"
 )
 
 // Queue is a queue with its lock. It has what all queue types share, and the Contents in which they

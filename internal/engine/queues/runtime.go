@@ -8,16 +8,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/warrenmq/warren/internal/amqp"
-	"github.com/warrenmq/warren/internal/clock"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/engine/durable"
 	"github.com/warrenmq/warren/internal/engine/memory"
-	"github.com/warrenmq/warren/internal/store"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/platform/clock"
+	"github.com/warrenmq/warren/internal/storage/store"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // Runtime is what all queues of an engine share. Make it with New.

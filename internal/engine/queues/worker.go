@@ -4,8 +4,8 @@ import (
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/topology"
-	"github.com/warrenmq/warren/internal/seglog"
-	"github.com/warrenmq/warren/internal/store"
+	"github.com/warrenmq/warren/internal/storage/seglog"
+	"github.com/warrenmq/warren/internal/storage/store"
 )
 
 // Worker carries out what queue machines put into an Output, and has the scratch memory for that.

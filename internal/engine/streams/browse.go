@@ -5,7 +5,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/engine/queues"
-	"github.com/warrenmq/warren/internal/streamlog"
+	"github.com/warrenmq/warren/internal/storage/streamlog"
 )
 
 // Browse implements queues.Browser. A message's id is its offset.

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/engine/queues"
-	"github.com/warrenmq/warren/internal/streamlog"
+	"github.com/warrenmq/warren/internal/storage/streamlog"
 )
 
 // Consumers with the same name (x-stream-consumer) read a stream together: one of them gets messages, and when it

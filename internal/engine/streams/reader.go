@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/engine/queues"
-	"github.com/warrenmq/warren/internal/streamlog"
+	"github.com/warrenmq/warren/internal/storage/streamlog"
 )
 
 // reader is a consumer and its position in the stream.

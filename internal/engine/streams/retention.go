@@ -4,7 +4,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/core/topology"
-	"github.com/warrenmq/warren/internal/streamlog"
+	"github.com/warrenmq/warren/internal/storage/streamlog"
 )
 
 // A stream's limits apply whenever it writes, when they change, at a start, and when its oldest

@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 
 	"github.com/warrenmq/warren/internal/engine/memory"
-	"github.com/warrenmq/warren/internal/store"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/store"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 const (

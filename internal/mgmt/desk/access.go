@@ -3,9 +3,9 @@ package desk
 import (
 	"slices"
 
+	"github.com/warrenmq/warren/internal/auth/rights"
 	"github.com/warrenmq/warren/internal/core/exchange"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
-	"github.com/warrenmq/warren/internal/rights"
 )
 
 // Inspector is the tag of users who may look at messages without being allowed to consume

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // TestDeepJSON: JSON of many levels does not become much larger when it is split into lines.

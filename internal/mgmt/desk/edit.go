@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/deadletter"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/warrenmq/warren/internal/auth/rights"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
-	"github.com/warrenmq/warren/internal/rights"
 )
 
 const (

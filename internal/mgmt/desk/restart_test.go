@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // restarting is a rig whose broker can be stopped and started again. Its API is that of the current broker.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // List is a list that is to be sent: objects, and how to make rows from them.

@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/core/amqp"
 )
 
 // PropertiesObject returns the properties that a message has, and leaves out the others.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/auth"
+	"github.com/warrenmq/warren/internal/auth/rights"
 	"github.com/warrenmq/warren/internal/core/catalog"
-	"github.com/warrenmq/warren/internal/rights"
 )
 
 // people is a catalogue that a test changes.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
-	"github.com/warrenmq/warren/internal/pattern"
+	"github.com/warrenmq/warren/internal/platform/pattern"
 )
 
 func (s *settings) addPermissions(r *httpapi.Router) {

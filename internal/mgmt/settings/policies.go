@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/warrenmq/warren/internal/amqp"
+	"github.com/warrenmq/warren/internal/auth/rights"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/catalog"
-	"github.com/warrenmq/warren/internal/definitions"
+	"github.com/warrenmq/warren/internal/engine/policy"
+	"github.com/warrenmq/warren/internal/mgmt/definitions"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
-	"github.com/warrenmq/warren/internal/policy"
-	"github.com/warrenmq/warren/internal/rights"
-	"github.com/warrenmq/warren/internal/shovel"
+	"github.com/warrenmq/warren/internal/mgmt/shovel"
 )
 
 func (s *settings) addPolicies(r *httpapi.Router) {

@@ -2,8 +2,8 @@ package settings
 
 import (
 	"github.com/warrenmq/warren/internal/core/catalog"
+	"github.com/warrenmq/warren/internal/engine/policy"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
-	"github.com/warrenmq/warren/internal/policy"
 )
 
 // RabbitMQ has no counterpart to the answers in this file. They explain why a policy

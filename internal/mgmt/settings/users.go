@@ -8,7 +8,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/auth"
 	"github.com/warrenmq/warren/internal/core/catalog"
-	"github.com/warrenmq/warren/internal/definitions"
+	"github.com/warrenmq/warren/internal/mgmt/definitions"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
 )
 

@@ -6,10 +6,10 @@ import (
 
 	client "github.com/rabbitmq/amqp091-go"
 
-	"github.com/warrenmq/warren/internal/amqp"
-	"github.com/warrenmq/warren/internal/amqpconv"
+	"github.com/warrenmq/warren/internal/client/amqpconv"
+	"github.com/warrenmq/warren/internal/client/mover"
+	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/deadletter"
-	"github.com/warrenmq/warren/internal/mover"
 	"github.com/warrenmq/warren/reliable/internal/headers"
 	"github.com/warrenmq/warren/reliable/internal/topology"
 )

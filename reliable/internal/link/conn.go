@@ -15,10 +15,10 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/warrenmq/warren/internal/certificate"
-	"github.com/warrenmq/warren/internal/mover"
-	"github.com/warrenmq/warren/internal/nowait"
-	"github.com/warrenmq/warren/internal/wrongport"
+	"github.com/warrenmq/warren/internal/client/mover"
+	"github.com/warrenmq/warren/internal/platform/certificate"
+	"github.com/warrenmq/warren/internal/platform/nowait"
+	"github.com/warrenmq/warren/internal/platform/wrongport"
 	"github.com/warrenmq/warren/reliable/internal/isolate"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/warrenmq/warren/internal/nowait"
+	"github.com/warrenmq/warren/internal/platform/nowait"
 )
 
 const patience = 5 * time.Minute

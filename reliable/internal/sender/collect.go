@@ -7,7 +7,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/warrenmq/warren/internal/mover"
+	"github.com/warrenmq/warren/internal/client/mover"
 )
 
 // collect sets the outcomes of written messages until no more confirms can come. It works in order

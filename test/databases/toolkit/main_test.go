@@ -11,7 +11,7 @@ import (
 	_ "modernc.org/sqlite"
 
 	"github.com/warrenmq/warren/brokertest"
-	"github.com/warrenmq/warren/internal/toolkittest"
+	"github.com/warrenmq/warren/internal/testkit/toolkittest"
 	"github.com/warrenmq/warren/reliable"
 )
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 const (

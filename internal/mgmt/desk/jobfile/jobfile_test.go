@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/warrenmq/warren/internal/vfs"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 func someJobs(n int, order string) (jobs []Job) {
