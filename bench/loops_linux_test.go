@@ -23,7 +23,7 @@ func init() { peers["loops"] = runLoops }
 
 // loopCounts are what a broker with event loops has done.
 type loopCounts struct {
-	amqpserver.LoopCalls
+	amqp091.LoopCalls
 	Switches int64 // of threads that waited for something
 	Lived    time.Duration
 }
@@ -37,7 +37,7 @@ func runLoops() error {
 	if err != nil {
 		return err
 	}
-	server := amqpserver.New(amqpserver.Config{Engine: e, Users: auth.New(e.Catalog), Loops: 2,
+	server := amqp091.New(amqp091.Config{Engine: e, Users: auth.New(e.Catalog), Loops: 2,
 		FrameMax: 131072, ChannelMax: 2047, MaxMessageBytes: 1 << 20, HandshakeTimeout: 5 * time.Minute})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -25,7 +25,7 @@ var ErrClosed = errors.New("broker: closed")
 // Broker is a running broker. Open starts one, and Shutdown stops it.
 type Broker struct {
 	engine     *engine.Engine
-	server     *amqpserver.Server
+	server     *amqp091.Server
 	users      *auth.Users
 	management *management
 	shovels    shovel.Shovels // nil without shovels
@@ -105,7 +105,7 @@ func Open(c Config) (*Broker, error) {
 	b.users, b.proxy = users, c.ProxyProtocol
 	users.LimitToLoopback(c.LoopbackUsers...)
 	users.SetBackends(backends...)
-	b.server = amqpserver.New(amqpserver.Config{
+	b.server = amqp091.New(amqp091.Config{
 		Engine: b.engine, Users: users, Logger: c.Logger, Identity: c.identity(),
 		FrameMax: c.FrameMax, ChannelMax: c.ChannelMax, HeartbeatSeconds: c.heartbeatSeconds(),
 		MaxMessageBytes: uint64(c.MaxMessageBytes), MaxConnections: c.MaxConnections,
@@ -131,7 +131,7 @@ func (b *Broker) Serve(l net.Listener) error { return b.serve(l, nil) }
 func (b *Broker) serve(l net.Listener, config *tls.Config) error {
 	b.warnOfExposure(l.Addr(), config != nil)
 	err := b.server.ServeTransport(l, b.transport(config))
-	if errors.Is(err, amqpserver.ErrClosed) {
+	if errors.Is(err, amqp091.ErrClosed) {
 		return ErrClosed
 	}
 	return err

@@ -213,7 +213,7 @@ func (b *Broker) listeners() []status.Listener {
 		}
 		all = append(all, l)
 	}
-	b.server.Listeners(func(a net.Addr, t amqpserver.Transport) {
+	b.server.Listeners(func(a net.Addr, t amqp091.Transport) {
 		if t.TLS != nil {
 			add("amqp/ssl", a, true)
 			return

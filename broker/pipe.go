@@ -32,14 +32,14 @@ func (p *pipeEnd) LocalAddr() net.Addr         { return pipeAddr }
 func (p *pipeEnd) RemoteAddr() net.Addr        { return pipeAddr }
 
 // WriteNow writes as much as fits into the buffer, without waiting. Package reliable and package
-// amqpserver use it if a connection has this method.
+// amqp091 use it if a connection has this method.
 func (p *pipeEnd) WriteNow(b []byte) (int, error) { return p.out.writeNow(b) }
 
 // HungUp reports whether the peer has closed its end: only what is already in the buffer can still
-// be read. Package amqpserver uses it if a connection has this method.
+// be read. Package amqp091 uses it if a connection has this method.
 func (p *pipeEnd) HungUp() bool { return p.in.ended() }
 
-// HasUnread reports whether something waits to be read. Package amqpserver uses it if a connection
+// HasUnread reports whether something waits to be read. Package amqp091 uses it if a connection
 // has this method.
 func (p *pipeEnd) HasUnread() bool { return p.in.waiting() }
 

@@ -23,7 +23,7 @@ func BenchmarkQueues(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer e.Close()
-	c, werr := connection.Open(e, "/", connection.Info{User: "guest"})
+	c, werr := channel.Open(e, "/", channel.Info{User: "guest"})
 	if werr != nil {
 		b.Fatal(werr)
 	}

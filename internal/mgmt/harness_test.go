@@ -26,8 +26,8 @@ type rig struct {
 	e     *engine.Engine
 	api   *API
 	users *auth.Users
-	conn  *connection.Conn
-	ch    *connection.Channel
+	conn  *channel.Conn
+	ch    *channel.Channel
 	node  node
 	log   bytes.Buffer
 }
@@ -82,10 +82,10 @@ func newRigWith(t *testing.T, c engine.Config) *rig {
 }
 
 // open makes a connection as a client would have it.
-func (r *rig) open(vhost, user string, port int) (*connection.Conn, *connection.Channel) {
+func (r *rig) open(vhost, user string, port int) (*channel.Conn, *channel.Channel) {
 	r.t.Helper()
-	c, err := connection.Open(r.e, vhost, connection.Info{User: user, FrameMax: 131072,
-		Peer: connection.Endpoint{Host: "127.0.0.1", Port: port}, Local: connection.Endpoint{Host: "127.0.0.1", Port: 5672}})
+	c, err := channel.Open(r.e, vhost, channel.Info{User: user, FrameMax: 131072,
+		Peer: channel.Endpoint{Host: "127.0.0.1", Port: port}, Local: channel.Endpoint{Host: "127.0.0.1", Port: 5672}})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -146,7 +146,7 @@ func (r *rig) publish(key, text string) {
 	r.want(http.MethodPost, "/api/exchanges/%2F/amq.default/publish", string(body), 200, `{"routed":true}`)
 }
 
-func consumeOf(queue string) connection.Consume { return connection.Consume{Queue: queue} }
+func consumeOf(queue string) channel.Consume { return channel.Consume{Queue: queue} }
 
 func publicationTo(queue string) status.Publication {
 	return status.Publication{Key: queue, Body: []byte("x")}

@@ -55,7 +55,7 @@ func TestPages(t *testing.T) {
 // its addresses are searched otherwise.
 func TestSearchConnections(t *testing.T) {
 	r := newRig(t)
-	c, err := connection.Open(r.e, "/", connection.Info{User: "guest", Peer: connection.Endpoint{Host: "127.0.0.1", Port: 77},
+	c, err := channel.Open(r.e, "/", channel.Info{User: "guest", Peer: channel.Endpoint{Host: "127.0.0.1", Port: 77},
 		Properties: amqp.Table{{Key: "connection_name", Value: "billing"}}})
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package amqpserver
+package amqp091
 
 import (
 	"container/list"
@@ -66,13 +66,13 @@ type conn struct {
 	who        auth.Identity
 	unexpire   func() bool // stops the timer that closes the connection when the login expires; nil without one
 
-	eng      *connection.Conn // nil until connection.open
+	eng      *channel.Conn // nil until connection.open
 	channels channelSet
-	busy     []*channel // channels whose content has to be detached at the end of the read
-	closing  bool       // connection.close sent: only close-ok matters
-	deaf     bool       // read and drop all input, so that the client can read our close
-	blocked  bool       // the next data in buf belongs to a publish, and an alarm is up
-	giveUp   func()     // nil unless an event loop serves the connection: see aboutToWait
+	busy     []*channelState // channels whose content has to be detached at the end of the read
+	closing  bool            // connection.close sent: only close-ok matters
+	deaf     bool            // read and drop all input, so that the client can read our close
+	blocked  bool            // the next data in buf belongs to a publish, and an alarm is up
+	giveUp   func()          // nil unless an event loop serves the connection: see aboutToWait
 
 	heartbeat heartbeat
 	ready     atomic.Bool // eng is set, and other goroutines may ask to close the connection
@@ -99,7 +99,7 @@ func newConn(s *Server, socket net.Conn, t Transport) *conn {
 		srv: s, nc: nc, socket: socket, from: nc.RemoteAddr().String(), peer: nc.RemoteAddr().String(),
 		peerAddr: nc.RemoteAddr(), localAddr: nc.LocalAddr(), transport: t,
 		buf: make([]byte, idleBufferBytes), frameMax: preAuthFrameMax,
-		channels: channelSet{byID: make(map[uint16]*channel)}, heartbeat: heartbeat{quiet: s.quiet, toDie: s.toDie},
+		channels: channelSet{byID: make(map[uint16]*channelState)}, heartbeat: heartbeat{quiet: s.quiet, toDie: s.toDie},
 	}
 }
 
@@ -425,12 +425,12 @@ func (c *conn) ask(e *amqp.Error) {
 
 // channelError is an error that ends a channel.
 type channelError struct {
-	ch  *connection.Channel
+	ch  *channel.Channel
 	err *amqp.Error
 }
 
 // askChannel makes the connection's own reader close a channel with an error. Safe for concurrent use.
-func (c *conn) askChannel(ch *connection.Channel, e *amqp.Error) {
+func (c *conn) askChannel(ch *channel.Channel, e *amqp.Error) {
 	c.srv.mu.Lock()
 	defer c.srv.mu.Unlock()
 	c.toClose = append(c.toClose, channelError{ch, e})

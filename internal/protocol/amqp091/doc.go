@@ -1,4 +1,4 @@
-// Package amqpserver speaks AMQP 0-9-1 to clients. It accepts connections, runs the
+// Package amqp091 speaks AMQP 0-9-1 to clients. It accepts connections, runs the
 // handshake, parses incoming frames, hands them to the engine, and writes the engine's
 // output.
 //
@@ -12,4 +12,4 @@
 //
 // Errors are AMQP errors (amqp.Error). One file, failure.go, decides what an error closes
 // and how.
-package amqpserver
+package amqp091

@@ -1,4 +1,4 @@
-package amqpserver
+package amqp091
 
 import (
 	"context"
@@ -66,7 +66,7 @@ func (c *conn) failDecode(err error) (over bool) { return c.fail(0, decodeError(
 
 // closeChannel ends the engine's side of a channel. Its number stays in use until the
 // client has answered.
-func (c *conn) closeChannel(ch *channel) {
+func (c *conn) closeChannel(ch *channelState) {
 	ch.eng.Close()
 	ch.eng = nil
 	ch.content.Abandon()

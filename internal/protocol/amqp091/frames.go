@@ -1,4 +1,4 @@
-package amqpserver
+package amqp091
 
 import (
 	"encoding/binary"
@@ -10,10 +10,10 @@ import (
 	"github.com/warrenmq/warren/internal/protocol/amqp091/channel"
 )
 
-// channel is one open or closing channel.
-type channel struct {
+// channelState is one open or closing channel.
+type channelState struct {
 	id        uint16
-	eng       *connection.Channel // nil while closing
+	eng       *channel.Channel // nil while closing
 	content   session.Content
 	mandatory bool
 	listed    bool // in conn.busy
@@ -24,11 +24,11 @@ type channel struct {
 // channelSet holds a connection's channels by number. It keeps the most recent one at
 // hand, because the three frames of a message all ask for the same channel.
 type channelSet struct {
-	byID map[uint16]*channel
-	last *channel
+	byID map[uint16]*channelState
+	last *channelState
 }
 
-func (s *channelSet) get(id uint16) *channel {
+func (s *channelSet) get(id uint16) *channelState {
 	if s.last != nil && s.last.id == id {
 		return s.last
 	}
@@ -39,7 +39,7 @@ func (s *channelSet) get(id uint16) *channel {
 	return ch
 }
 
-func (s *channelSet) add(ch *channel) { s.byID[ch.id] = ch }
+func (s *channelSet) add(ch *channelState) { s.byID[ch.id] = ch }
 
 func (s *channelSet) remove(id uint16) {
 	delete(s.byID, id)
@@ -135,7 +135,7 @@ func (c *conn) handleUnopened(f wire.Frame) (over bool) {
 		if err := c.eng.RefusesChannel(); err != nil {
 			return c.fail(0, err)
 		}
-		c.channels.add(&channel{id: f.Channel, eng: c.eng.OpenChannel(f.Channel)})
+		c.channels.add(&channelState{id: f.Channel, eng: c.eng.OpenChannel(f.Channel)})
 		c.eng.Out.Send(f.Channel, &wire.ChannelOpenOk{})
 		return false
 	case wire.FrameHeader, wire.FrameBody:
@@ -149,7 +149,7 @@ func (c *conn) handleUnopened(f wire.Frame) (over bool) {
 //
 // A client may close the channel at the same moment. It gets its answer, and then either
 // answers our close too or opens the channel again.
-func (c *conn) handleClosingChannel(ch *channel, f wire.Frame) (over bool) {
+func (c *conn) handleClosingChannel(ch *channelState, f wire.Frame) (over bool) {
 	if f.Type != wire.FrameMethod {
 		return false
 	}
@@ -171,7 +171,7 @@ func (c *conn) handleClosingChannel(ch *channel, f wire.Frame) (over bool) {
 // handleMethodFrame handles a method on an open channel. The two methods of the hot path
 // are parsed in place. Before any other method, the operations gathered so far are
 // applied.
-func (c *conn) handleMethodFrame(ch *channel, f wire.Frame, frame []byte) *amqp.Error {
+func (c *conn) handleMethodFrame(ch *channelState, f wire.Frame, frame []byte) *amqp.Error {
 	if ch.content.Busy() {
 		return ch.content.WrongFrame()
 	}
@@ -224,7 +224,7 @@ func (c *conn) handleMethodFrame(ch *channel, f wire.Frame, frame []byte) *amqp.
 // method may wait for other changes of the topology, and for the disk.
 func changesTopology(id wire.MethodID) bool { return id.Class() == 40 || id.Class() == 50 }
 
-func (c *conn) handleHeader(ch *channel, f wire.Frame, frame []byte) *amqp.Error {
+func (c *conn) handleHeader(ch *channelState, f wire.Frame, frame []byte) *amqp.Error {
 	if !ch.content.WantsHeader() {
 		if ch.content.Busy() {
 			return ch.content.WrongFrame()
@@ -249,7 +249,7 @@ func (c *conn) handleHeader(ch *channel, f wire.Frame, frame []byte) *amqp.Error
 }
 
 // divert writes a large body to disk as it arrives, if the engine asks for that.
-func (c *conn) divert(ch *channel) {
+func (c *conn) divert(ch *channelState) {
 	rec := message.Record(ch.content.Raw())
 	props, err := amqp.ScanProps(rec.Props())
 	if err != nil {
@@ -261,7 +261,7 @@ func (c *conn) divert(ch *channel) {
 	}
 }
 
-func (c *conn) handleBody(ch *channel, frame []byte) *amqp.Error {
+func (c *conn) handleBody(ch *channelState, frame []byte) *amqp.Error {
 	if !ch.content.Busy() {
 		return amqp.ConnectionError(amqp.UnexpectedFrame, "expected method frame, got non method frame instead")
 	}
@@ -280,7 +280,7 @@ func (c *conn) handleBody(ch *channel, frame []byte) *amqp.Error {
 }
 
 // publish hands a complete message to the engine.
-func (c *conn) publish(ch *channel) *amqp.Error {
+func (c *conn) publish(ch *channelState) *amqp.Error {
 	rec := message.Record(ch.content.Raw())
 	props, err := amqp.ScanProps(rec.Props())
 	if err != nil {

@@ -1,4 +1,4 @@
-package amqpserver
+package amqp091
 
 import (
 	"bytes"
@@ -219,7 +219,7 @@ func (c *conn) open(vhost string) bool {
 	if !c.srv.welcome(c) {
 		return false
 	}
-	eng, err := connection.Open(c.srv.cfg.Engine, vhost, connection.Info{
+	eng, err := channel.Open(c.srv.cfg.Engine, vhost, channel.Info{
 		User: c.who.Name, Grants: c.who.Grants, FrameMax: c.frameMax, CancelNotify: c.caps.cancelNotify, BlockedNotify: c.caps.blocked,
 		Peer: endpoint(c.peerAddr), Local: endpoint(c.localAddr), Properties: c.properties,
 		Mechanism: c.mechanism, ChannelMax: c.channelMax, HeartbeatSeconds: c.heartbeat.seconds, TLS: c.tlsStatus(),
@@ -255,11 +255,11 @@ func (c *conn) open(vhost string) bool {
 }
 
 // endpoint converts an address for package connection.
-func endpoint(a net.Addr) connection.Endpoint {
+func endpoint(a net.Addr) channel.Endpoint {
 	if tcp, ok := a.(*net.TCPAddr); ok {
-		return connection.Endpoint{Host: tcp.IP.String(), Port: tcp.Port}
+		return channel.Endpoint{Host: tcp.IP.String(), Port: tcp.Port}
 	}
-	return connection.Endpoint{Host: a.String()}
+	return channel.Endpoint{Host: a.String()}
 }
 
 // refuse sends connection.close during the handshake and waits a moment for the

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package amqpserver
+package amqp091
 
 import (
 	"syscall"

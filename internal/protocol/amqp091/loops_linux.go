@@ -1,4 +1,4 @@
-package amqpserver
+package amqp091
 
 import (
 	"net"
@@ -37,7 +37,7 @@ const (
 type loops struct {
 	all     []*loop
 	next    atomic.Uint32
-	out     *connection.FlushList
+	out     *channel.FlushList
 	running sync.WaitGroup
 }
 
@@ -63,7 +63,7 @@ type loop struct {
 // newLoops starts n event loops.
 func newLoops(n int) (*loops, error) {
 	s := &loops{}
-	s.out = connection.NewFlushList(func() { s.all[0].wake() })
+	s.out = channel.NewFlushList(func() { s.all[0].wake() })
 	for range n {
 		l := &loop{set: s, waker: -1, socks: make(map[int32]*loopSocket)}
 		var err error

@@ -1,4 +1,4 @@
-package amqpserver
+package amqp091
 
 import (
 	"github.com/warrenmq/warren/internal/core/amqp"
@@ -8,7 +8,7 @@ import (
 
 // handleMethod executes a method on an open channel and sends the answer. If the returned
 // error names no method, it is about this one.
-func (c *conn) handleMethod(ch *channel, m wire.Method) *amqp.Error {
+func (c *conn) handleMethod(ch *channelState, m wire.Method) *amqp.Error {
 	if known, err := c.handleChannelMethod(ch, m); known {
 		return err
 	}
@@ -19,7 +19,7 @@ func (c *conn) handleMethod(ch *channel, m wire.Method) *amqp.Error {
 }
 
 // answer sends a reply, unless the method failed or the client asked for no reply.
-func (c *conn) answer(ch *channel, err *amqp.Error, noWait bool, m wire.Method) *amqp.Error {
+func (c *conn) answer(ch *channelState, err *amqp.Error, noWait bool, m wire.Method) *amqp.Error {
 	if err == nil && !noWait {
 		c.eng.Out.Send(ch.id, m)
 	}
@@ -27,7 +27,7 @@ func (c *conn) answer(ch *channel, err *amqp.Error, noWait bool, m wire.Method) 
 }
 
 // handleChannelMethod handles classes channel, confirm, tx and access.
-func (c *conn) handleChannelMethod(ch *channel, m wire.Method) (known bool, err *amqp.Error) {
+func (c *conn) handleChannelMethod(ch *channelState, m wire.Method) (known bool, err *amqp.Error) {
 	switch m := m.(type) {
 	case *wire.ChannelOpen:
 		return true, amqp.ConnectionError(amqp.ChannelErrorCode, "second 'channel.open' seen")
@@ -56,7 +56,7 @@ func (c *conn) handleChannelMethod(ch *channel, m wire.Method) (known bool, err 
 }
 
 // handleTopologyMethod handles classes exchange and queue.
-func (c *conn) handleTopologyMethod(ch *channel, m wire.Method) (known bool, err *amqp.Error) {
+func (c *conn) handleTopologyMethod(ch *channelState, m wire.Method) (known bool, err *amqp.Error) {
 	switch m := m.(type) {
 	case *wire.ExchangeDeclare:
 		return true, c.answer(ch, ch.eng.DeclareExchange(m), m.NoWait, &wire.ExchangeDeclareOk{})
@@ -86,7 +86,7 @@ func (c *conn) handleTopologyMethod(ch *channel, m wire.Method) (known bool, err
 }
 
 // handleBasicMethod handles class basic, and refuses methods that clients may not send.
-func (c *conn) handleBasicMethod(ch *channel, m wire.Method) *amqp.Error {
+func (c *conn) handleBasicMethod(ch *channelState, m wire.Method) *amqp.Error {
 	switch m := m.(type) {
 	case *wire.BasicQos:
 		if m.PrefetchSize != 0 {
@@ -116,7 +116,7 @@ func (c *conn) handleBasicMethod(ch *channel, m wire.Method) *amqp.Error {
 	return amqp.Unimplemented()
 }
 
-func (c *conn) recover(ch *channel, requeue, async bool) *amqp.Error {
+func (c *conn) recover(ch *channelState, requeue, async bool) *amqp.Error {
 	if !requeue {
 		return amqp.ConnectionError(amqp.NotImplemented, "requeue=false")
 	}
@@ -126,8 +126,8 @@ func (c *conn) recover(ch *channel, requeue, async bool) *amqp.Error {
 	return nil
 }
 
-func (c *conn) consume(ch *channel, m *wire.BasicConsume) *amqp.Error {
-	r := connection.Consume{
+func (c *conn) consume(ch *channelState, m *wire.BasicConsume) *amqp.Error {
+	r := channel.Consume{
 		Queue: m.Queue, Tag: m.ConsumerTag, NoAck: m.NoAck, Exclusive: m.Exclusive, Args: m.Arguments,
 	}
 	if !m.NoWait {

@@ -1,4 +1,4 @@
-package amqpserver
+package amqp091
 
 import "github.com/warrenmq/warren/internal/platform/nowait"
 

@@ -1,4 +1,4 @@
-package amqpserver
+package amqp091
 
 import (
 	"container/list"
@@ -71,7 +71,7 @@ type Server struct {
 }
 
 // ErrClosed is what Serve returns after Shutdown.
-var ErrClosed = errors.New("amqpserver: closed")
+var ErrClosed = errors.New("server: closed")
 
 // New returns a server. Serve and ServeConn give it connections.
 func New(c Config) *Server {

@@ -1,4 +1,4 @@
-package connection
+package channel
 
 // A connection's reader writes the output of its own batch itself, if there is little of it and the
 // writer sleeps. An answer or a confirm then reaches the client sooner than the writer would be
