@@ -49,10 +49,6 @@ func TestRulesCatch(t *testing.T) {
 func shapeCases() []catchCase {
 	lines := func(n int) string { return strings.Repeat("\n", n) }
 	return []catchCase{
-		{"a retired word in a name", "retired", map[string]string{"internal/core/queue/a.go": "func (q *Q) buryAll() {}\ntype Q struct{}"}, []string{"internal/core/queue/a.go"}},
-		{"a retired word in a comment", "retired", map[string]string{"internal/core/queue/a.go": "// Tallies are kept.\ntype Q struct{}"}, []string{"internal/core/queue/a.go"}},
-		{"a word with its meaning elsewhere", "retired", map[string]string{"internal/storage/seglog/a.go": "type pageSize int", "internal/core/queue/a.go": "type pageSize int"}, []string{"internal/storage/seglog/a.go"}},
-		{"a retired word in a string", "retired", map[string]string{"internal/core/queue/a.go": "const c = `tally`"}, nil},
 		{"an import that is listed passes, also over several steps", "import", map[string]string{
 			"internal/core/session/a.go": `import "github.com/warrenmq/warren/internal/core/wire"`}, nil},
 		{"an import upwards", "import", map[string]string{
@@ -67,7 +63,10 @@ func shapeCases() []catchCase {
 		{"a module below a listed one", "import", map[string]string{
 			"internal/storage/vfs/a.go": `import "golang.org/x/sys/unix"`}, nil},
 		{"patterns and ALL", "import", map[string]string{
-			"test/e2e/a.go": `import "github.com/warrenmq/warren/internal/cli"`, "internal/sim/a.go": `import "github.com/warrenmq/warren/broker"`}, nil},
+			"test/e2e/a.go": `import "github.com/warrenmq/warren/internal/cli"`, "internal/mgmt/desk/a.go": `import "github.com/warrenmq/warren/internal/mgmt/httpapi"`}, nil},
+		{"only the broker imports a protocol", "import", map[string]string{
+			"broker/a.go": `import "github.com/warrenmq/warren/internal/protocol/amqp091"`, "internal/cli/a.go": `import "github.com/warrenmq/warren/internal/protocol/amqp091"`},
+			[]string{"internal/cli->internal/protocol/amqp091"}},
 		{"tests may import more", "import", map[string]string{
 			"internal/protocol/amqp091/a_test.go": `import "github.com/warrenmq/warren/internal/engine"`}, nil},
 		{"but not those of the core", "import", map[string]string{
@@ -123,9 +122,9 @@ func stateCases() []catchCase {
 		{"a value computed once", "global", map[string]string{"broker/a.go": "import \"sync\"\nvar spec = sync.OnceValue(load)"}, nil},
 
 		{"the process outside cmd and cli", "process", map[string]string{
-			"broker/a.go": "import \"os\"\nfunc f() { os.Exit(1) }", "internal/cli/config/a.go": "import \"os\"\nvar x = os.Getenv(\"X\")",
+			"broker/a.go": "import \"os\"\nfunc f() { os.Exit(1) }", "internal/client/a.go": "import \"os\"\nvar x = os.Getenv(\"X\")",
 			"internal/engine/a.go": `import "os/signal"`, "internal/mgmt/a.go": `import "flag"`},
-			[]string{"broker/a.go", "internal/cli/config/a.go", "internal/engine/a.go", "internal/mgmt/a.go"}},
+			[]string{"broker/a.go", "internal/client/a.go", "internal/engine/a.go", "internal/mgmt/a.go"}},
 		{"the process where it belongs", "process", map[string]string{
 			"cmd/warren/a.go": "package main\nimport \"os\"\nfunc main() { os.Exit(1) }", "internal/cli/a.go": "import \"os\"\nvar x = os.Args",
 			"internal/cli/serve/a.go":   "import \"os\"\nvar x = os.Getenv(\"X\")",

@@ -31,7 +31,7 @@ func TestDependencies(t *testing.T) {
 		packages, forbidden []string
 	}{
 		{[]string{"./reliable", "./reliable/outbox", "./reliable/dedup/sqlstore", "./broker", "./brokertest", "./reliable/reliabletest", "./reliable/otel"},
-			slices.Concat(database, commands, []string{modulePath + "/internal/cli", modulePath + "/internal/client/demo"})},
+			slices.Concat(database, commands, []string{modulePath + "/internal/cli/", modulePath + "/internal/client/demo"})},
 		{[]string{"./cmd/warren"}, database},
 	} {
 		for _, pkg := range c.packages {
@@ -40,7 +40,7 @@ func TestDependencies(t *testing.T) {
 				t.Fatalf("go list -deps %s printed only %d packages", pkg, len(deps))
 			}
 			for _, dep := range deps {
-				if slices.ContainsFunc(c.forbidden, func(prefix string) bool { return strings.HasPrefix(dep, prefix) }) {
+				if slices.ContainsFunc(c.forbidden, func(prefix string) bool { return strings.HasPrefix(dep+"/", prefix) }) {
 					t.Errorf("a program that imports %s compiles %s: see with \"go mod why %s\" what leads there", pkg, dep, dep)
 				}
 			}

@@ -63,6 +63,9 @@ func (l *lattice) node(pkg string) (string, bool) {
 // allows reports whether the package behind node may import target, a path in this module or the path of
 // another module.
 func (l *lattice) allows(node, target string, ours bool) bool {
+	if ours && strings.HasSuffix(node, "/...") && inFolder(target, node) {
+		return true
+	}
 	seen := map[string]bool{}
 	var reach func(string) bool
 	reach = func(from string) bool {
@@ -72,11 +75,8 @@ func (l *lattice) allows(node, target string, ours bool) bool {
 		seen[from] = true
 		return slices.ContainsFunc(l.below[from], func(lower string) bool {
 			matches := lower == target || lower == "ALL" && ours
-			if prefix, isPattern := strings.CutSuffix(lower, "/..."); isPattern {
-				matches = matches || target == prefix || strings.HasPrefix(target, prefix+"/")
-			}
-			if !ours {
-				matches = matches || strings.HasPrefix(target, lower+"/")
+			if !ours || strings.HasSuffix(lower, "/...") {
+				matches = matches || inFolder(target, lower)
 			}
 			return matches || reach(lower)
 		})
@@ -84,9 +84,14 @@ func (l *lattice) allows(node, target string, ours bool) bool {
 	return reach(node)
 }
 
+// inFolder reports whether pkg is the folder or module, which may end in /..., or lies below it.
+func inFolder(pkg, folder string) bool {
+	return strings.HasPrefix(pkg+"/", strings.TrimSuffix(folder, "/...")+"/")
+}
+
 func checkImports(tree []*source, l *lattice) (found []finding) {
 	for _, s := range tree {
-		strict := !s.isTest || s.under("internal/core/wire", "internal/core")
+		strict := !s.isTest || s.under("internal/core")
 		if s.isTool || !strict {
 			continue
 		}
@@ -100,8 +105,9 @@ func checkImports(tree []*source, l *lattice) (found []finding) {
 			target, ours := strings.CutPrefix(importPath, modulePath+"/")
 			first, _, _ := strings.Cut(importPath, "/")
 			standard := !strings.Contains(first, ".")
+			hidden := inFolder(target, "internal/protocol") && !s.under("broker", "internal/protocol", "test", "bench")
 			// A test may import its own package from outside, and any other module.
-			if standard || s.isTest && (target == s.dir || !ours) || l.allows(node, target, ours) {
+			if standard || s.isTest && (target == s.dir || !ours) || !hidden && l.allows(node, target, ours) {
 				continue
 			}
 			found = append(found, finding{place: s.dir + "->" + target, message: fmt.Sprintf(

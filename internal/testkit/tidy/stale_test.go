@@ -48,9 +48,8 @@ func checkStale(tree []*source, l *lattice) (found []finding) {
 
 // uses reports whether any of the imports is the package or module, or below it.
 func uses(imports map[string]bool, lower string) bool {
-	prefix, _ := strings.CutSuffix(lower, "/...")
 	for target := range imports {
-		if target == prefix || strings.HasPrefix(target, prefix+"/") {
+		if inFolder(target, lower) {
 			return true
 		}
 	}

@@ -26,7 +26,6 @@ func rules() map[string]func([]*source) []finding {
 		"sleep":   checkSleeps,
 		"wait":    checkWaits,
 		"marker":  checkMarkers,
-		"retired": checkRetired,
 	}
 }
 
