@@ -2,15 +2,19 @@
 name: release
 on:
   push: {tags: ['v*']}
-permissions: {contents: write}
+permissions: {contents: read}
 jobs:
+  ci: {uses: ./.github/workflows/ci.yml}
+  all: {uses: ./.github/workflows/nightly.yml}
   release:
+    needs: [ci, all]
+    permissions: {contents: write}
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}
       - uses: actions/setup-go@v5
-        with: {go-version-file: go.mod}
+        with: {go-version: 1.26.x, check-latest: true}
       - run: |
           printenv RELEASE_KEY >"$RUNNER_TEMP/release.key"
           go -C tools/release run . --out "$RUNNER_TEMP/dist" --key "$RUNNER_TEMP/release.key"

@@ -1,0 +1,1 @@
+section_vet() { go vet ./...; }

@@ -1,0 +1,4 @@
+section_web() {
+  install 'command -v chromium' chromium
+  test/web/check.sh
+}
