@@ -108,7 +108,7 @@ type Config struct {
 	EffectiveConfig string
 	// MemoryLimitBytes is the memory limit, at least 2 MiB. It covers message bodies and everything
 	// else that clients make the broker hold. Above it, publishers are blocked
-	// (connection.blocked); docs/limits.md says what counts, and what is refused. The garbage
+	// (connection.blocked); docs/reference/limits.md says what counts, and what is refused. The garbage
 	// collector needs about a third more, so set GOMEMLIMIT for a program in a small container. 0
 	// means 1 GiB; a negative value means no limit.
 	MemoryLimitBytes int64

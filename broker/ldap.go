@@ -15,7 +15,7 @@ import (
 
 // AuthLDAP configures the backend "ldap": a directory that checks passwords and decides what users
 // may do. The settings are those of RabbitMQ's plugin rabbitmq_auth_backend_ldap, and
-// docs/backends.md explains them.
+// docs/run/logins.md explains them.
 type AuthLDAP struct {
 	// Servers are host names or addresses. The next one is tried if one cannot be reached. Port is
 	// the port of all of them; 0 means 389.

@@ -9,7 +9,7 @@ import (
 
 // AuthOAuth2 configures the backend "oauth2", which accepts signed tokens (JWT). The settings are
 // those of RabbitMQ's plugin rabbitmq_auth_backend_oauth2. Clients send the token as their
-// password, and its scopes are the user's permissions. docs/backends.md explains them.
+// password, and its scopes are the user's permissions. docs/run/logins.md explains them.
 type AuthOAuth2 struct {
 	// ResourceServerID is the broker's name in the audience (aud) of its tokens.
 	ResourceServerID string

@@ -1,4 +1,4 @@
-# Alerts for Prometheus: see management.md. Copy the file, and name it under rule_files in prometheus.yml.
+# Alerts for Prometheus: see run/monitoring.md. Copy the file, and name it under rule_files in prometheus.yml.
 groups:
   - name: warrenmq
     rules:

@@ -52,9 +52,9 @@ type block struct {
 // pages are the files whose blocks are checked, by their paths in the repository.
 func pages(t *testing.T) (list []string) {
 	t.Helper()
-	for _, pattern := range []string{"docs/*.md", "docs/tutorial/*.md", "docs/design/*.md", "docs/zh-CN/*.md", "docs/zh-CN/tutorial/*.md", "README*.md"} {
+	for _, pattern := range []string{"README*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md"} {
 		found, err := filepath.Glob(filepath.Join(root, pattern))
-		if err != nil || len(found) == 0 && !strings.Contains(pattern, "zh-CN") {
+		if err != nil {
 			t.Fatalf("no pages found for %s: %v", pattern, err)
 		}
 		for _, file := range found {

@@ -14,10 +14,10 @@ import (
 	"github.com/warrenmq/warren/brokertest"
 )
 
-// TestOwnCalls: docs/api.md lists every call that RabbitMQ does not have, with the rights that it needs, and has
+// TestOwnCalls: docs/reference/http-api.md lists every call that RabbitMQ does not have, with the rights that it needs, and has
 // an example of each. TestPages runs the examples.
 func TestOwnCalls(t *testing.T) {
-	const page = "docs/api.md"
+	const page = "docs/reference/http-api.md"
 	text := readFile(t, filepath.Join(root, page))
 	listed := map[string]bool{}
 	for _, m := range regexp.MustCompile("(?m)^\\| `([A-Z]+) ([^`]+)` \\| [^|]+ \\| [^|]+ \\|$").FindAllStringSubmatch(text, -1) {
@@ -75,7 +75,7 @@ func ownCalls(t *testing.T) (calls []string) {
 	if err := json.Unmarshal(read(t, b, "/api/openapi.json"), &described); err != nil {
 		t.Fatal(err)
 	}
-	// docs/management.md, docs/web.md and docs/policies.md explain what begins like this.
+	// docs/management.md, docs/run/monitoring.md and docs/policies.md explain what begins like this.
 	elsewhere := []string{"/livez", "/readyz", "session", "config/", "warren/", "policies/", "cluster"}
 	parameter := regexp.MustCompile(`\{\w+\}`)
 	found := map[string]bool{}

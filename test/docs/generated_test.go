@@ -23,13 +23,13 @@ import (
 // the pages have.
 func TestGeneratedTables(t *testing.T) {
 	for _, table := range []struct{ page, name, want string }{
-		{"docs/configuration.md", "settings", settingsTable()},
-		{"docs/compatibility.md", "deviations", reasonsTable(t, "deviations.txt")},
+		{"docs/run/configuration.md", "settings", settingsTable()},
+		{"docs/start/compatibility.md", "deviations", reasonsTable(t, "deviations.txt")},
 		{"docs/management.md", "api-deviations", apiDeviations(t)},
 		{"docs/management.md", "missing-metrics", missingMetrics(t)},
 		{"docs/doctor.md", "checks", checksTable()},
-		{"docs/compatibility.md", "later", reasonsTable(t, "later.txt")},
-		{"docs/queue-arguments.md", "arguments", argumentsTable()},
+		{"docs/start/compatibility.md", "later", reasonsTable(t, "later.txt")},
+		{"docs/use/queues.md", "arguments", argumentsTable()},
 		{"docs/ctl.md", "verbs", verbsTable()},
 		{"docs/policies.md", "policy-keys", policyKeysTable()},
 	} {
@@ -248,12 +248,12 @@ func TestCommandsAreDescribed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := readFile(t, filepath.Join(root, "docs", "cli.md"))
+	page := readFile(t, filepath.Join(root, "docs/reference/commands.md"))
 	found := 0
 	for _, m := range regexp.MustCompile(`(?m)^  ([a-z-]+) +[A-Z]`).FindAllStringSubmatch(string(out), -1) {
 		found++
 		if m[1] != "help" && !strings.Contains(page, "`warren "+m[1]) {
-			t.Errorf("docs/cli.md does not mention warren %s", m[1])
+			t.Errorf("docs/reference/commands.md does not mention warren %s", m[1])
 		}
 	}
 	if found < 10 {
@@ -298,6 +298,6 @@ func TestFolders(t *testing.T) {
 		t.Errorf("found only %d files", len(files))
 	}
 	if len(text) > 16<<10 {
-		t.Errorf("ARCHITECTURE.md has %d bytes, and nobody reads more than 16 KiB: move what is about one decision to docs/design, and limits to docs/limits.md", len(text))
+		t.Errorf("ARCHITECTURE.md has %d bytes, and nobody reads more than 16 KiB: move what is about one decision to docs/internals/design, and limits to docs/reference/limits.md", len(text))
 	}
 }

@@ -32,7 +32,7 @@ start() {
   install_package
   rm -rf "$dir"; mkdir -p "$dir"
   if [ "$(id -u)" = 0 ]; then chown redis:redis "$dir"; fi
-  # Every write is synced, and nothing is evicted: what docs/idempotency.md asks for.
+  # Every write is synced, and nothing is evicted: what docs/go/idempotency.md asks for.
   (as_peer setsid nohup redis-server --bind 127.0.0.1 --port "$port" --dir "$dir" --pidfile "$dir/pid" \
     --appendonly yes --appendfsync always --save '' --maxmemory-policy noeviction > "$dir/out" 2>&1 < /dev/null &)
   for _ in $(seq 1200); do answers && return; sleep 0.25; done

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Moves a working Celery application from RabbitMQ to WarrenMQ, as docs/coming-from-rabbitmq.md says, and checks that
+# Moves a working Celery application from RabbitMQ to WarrenMQ, as docs/start/from-rabbitmq.md says, and checks that
 # every task finishes. On RabbitMQ it makes the virtual host "shop" and the user "admin", and deletes them at the end.
 #
 #   WARREN_TEST_AMQP_URL  a RabbitMQ for tests, with the login of an administrator (see test/peers)

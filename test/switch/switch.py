@@ -1,4 +1,4 @@
-"""Moves a working Celery application from RabbitMQ to WarrenMQ with the commands of docs/coming-from-rabbitmq.md.
+"""Moves a working Celery application from RabbitMQ to WarrenMQ with the commands of docs/start/from-rabbitmq.md.
 
 The commands are read from that page, and only their addresses are replaced. run.sh says what this needs.
 """
@@ -26,7 +26,7 @@ from urllib.parse import urlsplit
 import shop
 
 HERE = Path(__file__).resolve().parent
-GUIDE = HERE.parents[1] / "docs" / "coming-from-rabbitmq.md"
+GUIDE = HERE.parents[1] / "docs" / "start" / "from-rabbitmq.md"
 USER, PASSWORD, VHOST = "admin", "secret", "shop"  # as in the guide
 BACKLOG = 300
 WAIT_SECONDS = 600

@@ -21,14 +21,13 @@ type group struct {
 // groups says where pages are in the menu. A page that is not here comes to the end, or to the
 // others of its folder.
 var groups = []struct{ title, pages string }{
-	{"Start", "README docs/getting-started docs/coming-from-rabbitmq docs/install docs/tutorial/README docs/migrating"},
-	{"Run a broker", "docs/configuration docs/security docs/backends docs/tls docs/policies docs/durability docs/backup docs/cluster docs/shovels docs/moving " +
-		"docs/web docs/management docs/ctl docs/cli docs/doctor docs/retries docs/parking docs/systemd docs/limits"},
-	{"Write programs", "docs/reliable docs/idempotency docs/dead-letters docs/topology docs/telemetry docs/embedding docs/testing"},
-	{"Look up", "docs/compatibility docs/exchanges docs/queue-arguments docs/fair-queues docs/streams docs/api docs/guarantees docs/glossary CHANGELOG"},
-	{"Figures", "bench/README docs/bench docs/performance"},
+	{"Start", "README docs/start/install docs/start/first-steps docs/start/from-rabbitmq docs/start/compatibility docs/tutorial/README"},
+	{"Use", "docs/use/exchanges docs/use/queues docs/use/streams docs/use/retries docs/use/dead-letters docs/use/shovels docs/use/stomp"},
+	{"Run", "docs/run/configuration docs/run/security docs/run/logins docs/run/monitoring docs/run/durability docs/run/backup docs/run/upgrade docs/run/cluster"},
+	{"Go", "docs/go/reliable docs/go/idempotency docs/go/production docs/go/embedding"},
+	{"Reference", "docs/reference/commands docs/reference/http-api docs/reference/limits docs/reference/performance docs/reference/glossary CHANGELOG"},
 	{"中文", "README.zh-CN docs/zh-CN/tutorial/README"},
-	{"The project", "ARCHITECTURE CONTRIBUTING SECURITY docs/design/README docs/format/log docs/format/store docs/format/streams docs/format/cluster"},
+	{"The project", "ARCHITECTURE CONTRIBUTING SECURITY docs/internals/README docs/internals/design/README"},
 }
 
 // menu is the menu as the page called here shows it.

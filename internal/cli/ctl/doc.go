@@ -3,7 +3,7 @@
 // columns are those of rabbitmqctl.
 //
 // Verbs is the only table of commands. The command line, its help, shell completion and
-// the table in docs/ctl.md are made from it. Elsewhere lists the verbs of RabbitMQ's
+// the table in docs/reference/commands.md are made from it. Elsewhere lists the verbs of RabbitMQ's
 // tools that warren ctl does not have, each with a reason.
 //
 // A command runs on the goroutine that calls cli.Run, and starts no goroutines.

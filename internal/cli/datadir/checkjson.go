@@ -7,7 +7,7 @@ import (
 	"github.com/warrenmq/warren/internal/storage/inspect"
 )
 
-// Programs rely on the names of these fields (docs/durability.md). Fields may be added,
+// Programs rely on the names of these fields (docs/run/durability.md). Fields may be added,
 // but none may be renamed, removed or given another meaning. Lists are never null.
 
 // CheckReport is what 'check --json' prints.

@@ -8,7 +8,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/wire"
 )
 
-// MoveHeader marks a publish as the copy of a message that is being moved; see docs/moving.md.
+// MoveHeader marks a publish as the copy of a message that is being moved; see docs/internals/moving.md.
 const MoveHeader = "x-warren-move"
 
 // Move is what a MoveHeader says.

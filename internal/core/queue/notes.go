@@ -11,7 +11,7 @@ import (
 // Checkpoints contain no notes, so each checkpoint logs them again; see TakeNotes.
 
 // These are the positions of notes that are about no message. No queue ever has that many messages. Bits 53
-// and 54 are the kind, and bits 45 to 52 the version of its encoding, which is 0; see docs/format/store.md.
+// and 54 are the kind, and bits 45 to 52 the version of its encoding, which is 0; see docs/internals/format/store.md.
 const (
 	eraNote    = 1 << 55 // plus the number of the era, in each level that it has messages in
 	layoutNote = eraNote | 1<<54

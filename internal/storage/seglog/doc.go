@@ -17,6 +17,6 @@
 //     names, or reports that the log is damaged. It never skips a record silently.
 //
 // Files in the directory: log-<number>, spare-<number>, MANIFEST, RESERVE, LOCK.
-// docs/format/log.md describes their contents. The constants in format.go are part of that
+// docs/internals/format/log.md describes their contents. The constants in format.go are part of that
 // format.
 package seglog

@@ -88,7 +88,7 @@ func openPlain(t testing.TB, fsys vfs.FS) *Disk {
 	return d
 }
 
-// TestBlobFormat holds the bytes of a blob as docs/format/store.md has them.
+// TestBlobFormat holds the bytes of a blob as docs/internals/format/store.md has them.
 func TestBlobFormat(t *testing.T) {
 	fsys := vfs.NewMem()
 	d := openPlain(t, fsys)

@@ -3,7 +3,7 @@
 // Log is where the engine appends everything that must survive. Disk is the log of a broker with a
 // data directory. It writes records to a seglog.Log: publishes, what happened to the messages, and
 // definitions of queues, exchanges and bindings. A checkpoint holds the queues' indexes, so that a
-// start reads only the end of the log. docs/format/store.md describes the formats. MemoryLog is the
+// start reads only the end of the log. docs/internals/format/store.md describes the formats. MemoryLog is the
 // log of a broker without a data directory; every position in it is durable at once.
 //
 // Arena holds the messages that are in no log, in chunks that count their references. With scratch

@@ -13,7 +13,7 @@ import (
 	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
-// TestRecordFormat holds the bytes of every record type as docs/format/store.md
+// TestRecordFormat holds the bytes of every record type as docs/internals/format/store.md
 // has them. A change here is a change of the format: records in directories of
 // today have to be read for ever.
 func TestRecordFormat(t *testing.T) {

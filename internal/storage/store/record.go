@@ -10,7 +10,7 @@ import (
 )
 
 // Types of the records in the log. The types and the payloads below are part of the on-disk format
-// (docs/format/store.md).
+// (docs/internals/format/store.md).
 const (
 	recPublish      = 1
 	recSettled      = 2

@@ -3,7 +3,7 @@
 //
 // Messages are gathered in a Chunk, which is written and read as a whole. Chunks follow
 // each other in segments. A segment is a file, or memory in a broker without a data
-// directory. docs/format/streams.md describes the format.
+// directory. docs/internals/format/streams.md describes the format.
 //
 // Invariants:
 //   - A chunk never changes after it has been written, so any number of readers can

@@ -21,16 +21,16 @@ import (
 	"github.com/warrenmq/warren/reliable/outbox"
 )
 
-// address finds the address that docs/idempotency.md opens with a driver.
+// address finds the address that docs/go/idempotency.md opens with a driver.
 func address(t *testing.T, driver string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/idempotency.md")
+	page, err := os.ReadFile("../../../docs/go/idempotency.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	found := regexp.MustCompile(`sql\.Open\("`+driver+`", "([^"]+)"\)`).FindAllStringSubmatch(string(page), -1)
 	if len(found) != 1 {
-		t.Fatalf("docs/idempotency.md opens %d databases with %s, want one", len(found), driver)
+		t.Fatalf("docs/go/idempotency.md opens %d databases with %s, want one", len(found), driver)
 	}
 	return found[0][1]
 }
