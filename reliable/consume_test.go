@@ -240,6 +240,8 @@ func TestConcurrencyIsExact(t *testing.T) {
 	c := open(t, b)
 	var now, most atomic.Int32
 	var done atomic.Int32
+	full, fill := context.WithCancel(within(t, patience))
+	defer fill()
 	toolkittest.Consume(t, c, orders, func(ctx context.Context, m *reliable.Message[order]) error {
 		n := now.Add(1)
 		defer now.Add(-1)
@@ -249,6 +251,10 @@ func TestConcurrencyIsExact(t *testing.T) {
 				break
 			}
 		}
+		if n == 5 {
+			fill()
+		}
+		<-full.Done() // the first ones wait for each other
 		<-time.After(time.Millisecond)
 		done.Add(1)
 		return nil

@@ -303,6 +303,7 @@ func TestForeignDeadLetters(t *testing.T) {
 		t.Errorf("%+v", l)
 	}
 	// A queue that is deleted while a message waits for it.
+	b.Clock.Freeze()
 	p := toolkittest.Publisher[order](t, c, reliable.ToQueue(reliable.Queue{Name: "gone"}))
 	if err := p.Publish(within(t, patience), order{1}, reliable.After(250*time.Millisecond)); err != nil {
 		t.Fatal(err)

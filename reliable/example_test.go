@@ -201,7 +201,7 @@ func ExampleConsumeBatch() {
 	ctx := context.Background()
 	rows := reliable.Queue{Name: "rows"}
 	done := make(chan int)
-	_, err := reliable.ConsumeBatch(ctx, client, rows, reliable.Batch{Size: 100, Wait: time.Second},
+	_, err := reliable.ConsumeBatch(ctx, client, rows, reliable.Batch{Size: 100, Wait: time.Minute},
 		func(ctx context.Context, messages []*reliable.Message[Order]) error {
 			done <- len(messages) // one INSERT for all of them
 			return nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/warrenmq/warren/brokertest"
@@ -53,7 +54,10 @@ func TestMux(t *testing.T) {
 	}
 }
 
-func TestConsumeBatch(t *testing.T) {
+// In a bubble, a batch's time is up only when no message is on its way.
+func TestConsumeBatch(t *testing.T) { synctest.Test(t, consumeBatch) }
+
+func consumeBatch(t *testing.T) {
 	b := brokertest.New(t)
 	c := open(t, b)
 	var sizes toolkittest.Log[int]

@@ -52,6 +52,7 @@ func TestNamespace(t *testing.T) {
 		}
 	}
 	// One whose queue is gone.
+	b.Clock.Freeze()
 	gone := reliable.Queue{Name: "gone"}
 	if err := toolkittest.Publisher[string](t, c, reliable.ToQueue(gone)).Publish(within(t, patience), "later", reliable.After(time.Second)); err != nil {
 		t.Fatal(err)

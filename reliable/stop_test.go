@@ -261,23 +261,21 @@ func TestScanAtAFrozenBroker(t *testing.T) {
 			for range 3 {
 				publishPlain(t, ch, "orders.dlq", "x")
 			}
-			if first {
-				f.freeze()
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-			if !first {
-				cancel()
-				ctx, cancel = context.WithCancel(t.Context())
-			}
+			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
+			freeze := sync.OnceFunc(func() {
+				f.freeze()
+				time.AfterFunc(20*time.Millisecond, cancel) // at any moment: the scan cannot end well without the broker
+			})
+			if first {
+				freeze()
+			}
 			ended := make(chan error, 1)
 			go func() {
 				var last error
 				for _, err := range c.DeadLetters(orders).Scan(ctx, reliable.Filter{}) {
-					if last = err; err == nil && !first {
-						first = true
-						f.freeze()
-						time.AfterFunc(20*time.Millisecond, cancel)
+					if last = err; err == nil {
+						freeze()
 					}
 				}
 				ended <- last

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -268,7 +269,7 @@ func TestPlainClient(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	b.Settle()
+	b.WaitFor("the confirms", func() bool { return len(b.Published()) == len(bodies) })
 	reliabletest.Expect(t, b.PublishedTo(orders), bodies...)
 	if h := fmt.Sprint(b.Published()[0].Headers["list"]); h != "[1 map[a:b]]" {
 		t.Error(h)
@@ -282,8 +283,9 @@ func TestComplaints(t *testing.T) {
 	}{
 		"a handler that hangs": {func(t *exampleTB) {
 			b := reliabletest.New(t)
-			b.Patience = 50 * time.Millisecond
+			var begun atomic.Bool
 			_, err := reliable.Consume(context.Background(), b.Client(), orders, func(ctx context.Context, m *reliable.Message[Order]) error {
+				begun.Store(true)
 				<-ctx.Done()
 				return ctx.Err()
 			})
@@ -291,6 +293,8 @@ func TestComplaints(t *testing.T) {
 				t.Fatal(err)
 			}
 			reliabletest.Publish(b, orders, Order{1})
+			b.WaitFor("the handler", begun.Load)
+			b.Patience = 50 * time.Millisecond
 			b.Settle()
 		}, []string{`queue "orders" has 0 messages that wait and 1 that handlers have not settled`}},
 		"a condition that does not hold": {func(t *exampleTB) {
@@ -300,7 +304,13 @@ func TestComplaints(t *testing.T) {
 		}, []string{"waited 1ms for the end of days"}},
 		"confirms that are held": {func(t *exampleTB) {
 			b := reliabletest.New(t)
-			b.Patience = 50 * time.Millisecond
+			var arrived atomic.Bool
+			if _, err := reliable.Consume(context.Background(), b.Client(), orders, func(context.Context, *reliable.Message[Order]) error {
+				arrived.Store(true)
+				return nil
+			}); err != nil {
+				t.Fatal(err)
+			}
 			p, err := reliable.NewPublisher[Order](context.Background(), b.Client(), reliable.ToQueue(orders))
 			if err != nil {
 				t.Fatal(err)
@@ -309,7 +319,8 @@ func TestComplaints(t *testing.T) {
 			if _, err := p.PublishAsync(context.Background(), Order{1}); err != nil {
 				t.Fatal(err)
 			}
-			b.WaitFor("the publish", func() bool { return len(b.DeadLetters(orders)) == 0 })
+			b.WaitFor("the publish", arrived.Load)
+			b.Patience = 50 * time.Millisecond
 			b.Settle()
 		}, []string{"1 published messages are not confirmed"}},
 		"another dead letter": {func(t *exampleTB) {
