@@ -26,7 +26,7 @@ func firstColumn(t *testing.T, page, heading string) (names []string) {
 	t.Helper()
 	_, table, found := strings.Cut(page, "\n| "+heading+" |")
 	if !found {
-		t.Fatalf("docs/telemetry.md has no table %q", heading)
+		t.Fatalf("docs/go/production.md has no table %q", heading)
 	}
 	table, _, _ = strings.Cut(table, "\n\n")
 	for _, m := range regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllStringSubmatch(table, -1) {
@@ -36,10 +36,10 @@ func firstColumn(t *testing.T, page, heading string) (names []string) {
 	return names
 }
 
-// TestThePageNamesEverything compares the tables of docs/telemetry.md with the spans and metrics of a program whose
+// TestThePageNamesEverything compares the tables of docs/go/production.md with the spans and metrics of a program whose
 // messages meet every fate that leaves an attribute.
 func TestThePageNamesEverything(t *testing.T) {
-	text, err := os.ReadFile("../../docs/telemetry.md")
+	text, err := os.ReadFile("../../docs/go/production.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestThePageNamesEverything(t *testing.T) {
 		slices.Sort(have)
 		have = slices.Compact(have)
 		if want := firstColumn(t, string(text), heading); !slices.Equal(have, want) {
-			t.Errorf("%s: docs/telemetry.md names\n%q\nthere are\n%q", heading, want, have)
+			t.Errorf("%s: docs/go/production.md names\n%q\nthere are\n%q", heading, want, have)
 		}
 	}
 }
