@@ -36,7 +36,7 @@ type Broker struct {
 	// defaultQueueType is Config.DefaultQueueType.
 	defaultQueueType string
 	tls              TLS
-	mechanisms       []string // Config.Mechanisms
+	mechanisms       *[]string // Config.Mechanisms; a pointer, so that Broker stays comparable
 	// certificates hold the files of all listeners with TLS. unwatch stops the goroutine that
 	// checks them for changes; watching is closed when it has returned.
 	certificates certificates
@@ -74,7 +74,7 @@ func Open(c Config) (*Broker, error) {
 	if c.Clock != nil {
 		ec.Clock = c.Clock
 	}
-	b := &Broker{done: make(chan struct{}), failed: make(chan struct{}), logger: c.Logger, logTail: tail, defaultQueueType: c.DefaultQueueType, tls: c.TLS, mechanisms: c.Mechanisms, certificates: certificates}
+	b := &Broker{done: make(chan struct{}), failed: make(chan struct{}), logger: c.Logger, logTail: tail, defaultQueueType: c.DefaultQueueType, tls: c.TLS, mechanisms: &c.Mechanisms, certificates: certificates}
 	if b.logger == nil {
 		b.logger = slog.New(slog.DiscardHandler)
 	}

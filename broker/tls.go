@@ -276,7 +276,7 @@ func (b *Broker) watchCertificates(ctx context.Context) {
 
 // transport says how AMQP connections of a listener begin. config is nil without TLS.
 func (b *Broker) transport(config *tls.Config) amqp091.Transport {
-	t := amqp091.Transport{Proxy: b.proxy, TLS: config, Mechanisms: b.mechanisms}
+	t := amqp091.Transport{Proxy: b.proxy, TLS: config, Mechanisms: *b.mechanisms}
 	if config != nil && b.tls.ClientCertificates != ClientNone {
 		t.Login, t.LoginKind, t.LoginIndex = certificate.LoginFrom(b.tls.LoginFrom), b.tls.LoginSANType, b.tls.LoginSANIndex
 	}
