@@ -29,11 +29,23 @@ type Protocol int
 const (
 	AMQP Protocol = iota
 	HTTP
+	STOMP
 	protocols
 )
 
 // String returns RabbitMQ's name for the protocol.
-func (p Protocol) String() string { return [protocols]string{"amqp091", "http"}[p] }
+func (p Protocol) String() string { return [protocols]string{"amqp091", "http", "stomp"}[p] }
+
+// ReportedProtocols returns the protocols whose attempts are shown: HTTP and AMQP, and any other that has some.
+func ReportedProtocols(attempts func(Protocol) Attempts) []Protocol {
+	list := []Protocol{HTTP, AMQP}
+	for p := STOMP; p < protocols; p++ {
+		if attempts(p) != (Attempts{}) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
 
 // Refusal says why a login failed.
 type Refusal struct {

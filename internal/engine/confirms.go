@@ -126,7 +126,7 @@ func (p *Publisher) release(durable session.Position) (more bool) {
 	settled := p.confirms.Settled()
 	p.outcomes = p.confirms.Release(p.outcomes[:0], durable)
 	if n := p.confirms.Settled() - settled; n > 0 {
-		p.c.vh.publishes[status.Confirm].Add(n)
+		p.c.shared.published[status.Confirm].Add(n)
 	}
 	more = p.confirms.Waiting()
 	if len(p.outcomes) == 0 && !more {

@@ -3,7 +3,6 @@ package engine
 import (
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/core/topology"
-	"github.com/warrenmq/warren/internal/engine/counts"
 	"github.com/warrenmq/warren/internal/engine/queues"
 )
 
@@ -14,7 +13,7 @@ type sessionCounters struct {
 	sizes     [status.SizeClasses]uint32 // body sizes of those publishes
 	bytes     uint64                     // sum of those sizes
 	routed    uint64
-	exchange  *counts.Exchange // where the publishes in in and out went
+	exchange  *exchangeCounts // where the publishes in in and out went
 	in, out   uint64
 	acked     [topology.QueueTypes]uint64
 }
@@ -22,7 +21,7 @@ type sessionCounters struct {
 // publish counts one publish of p.
 func (t *sessionCounters) publish(p *Publisher, bodyBytes uint64) {
 	if t.publisher != p {
-		t.settle(p.c.vh)
+		t.settle(p.c.shared)
 		t.publisher = p
 	}
 	t.published++
@@ -43,27 +42,27 @@ func (c *Session) CountAcked(list []queues.Out) {
 }
 
 // settle adds the counts to the shared counters.
-func (t *sessionCounters) settle(vh *VHost) {
+func (t *sessionCounters) settle(to *protocolCounts) {
 	if t.published > 0 {
 		t.publisher.published.Add(t.published)
-		vh.publishes[status.Publish].Add(t.published)
+		to.published[status.Publish].Add(t.published)
 		if t.publisher.confirming.Load() || t.publisher.tx != nil {
-			vh.inflow.ToConfirm.Add(t.published)
+			to.toConfirm.Add(t.published)
 		}
-		vh.inflow.Bytes.Add(t.bytes)
+		to.bytes.Add(t.bytes)
 		for i, n := range t.sizes {
 			if n > 0 {
-				vh.inflow.Sizes[i].Add(uint64(n))
+				to.sizes[i].Add(uint64(n))
 			}
 		}
 	}
 	t.settleExchange()
 	if t.routed > 0 {
-		vh.inflow.Routed.Add(t.routed)
+		to.routed.Add(t.routed)
 	}
 	for of, n := range t.acked {
 		if n > 0 {
-			vh.byType[of][status.Ack].Add(n)
+			to.byType[of][status.Ack].Add(n)
 		}
 	}
 	*t = sessionCounters{}
@@ -73,24 +72,15 @@ func (t *sessionCounters) settle(vh *VHost) {
 func (p *Publisher) countUnroutable(mandatory bool) {
 	if mandatory {
 		p.returned.Add(1)
-		p.c.vh.publishes[status.ReturnUnroutable].Add(1)
+		p.c.shared.published[status.ReturnUnroutable].Add(1)
 		return
 	}
 	p.dropped.Add(1)
-	p.c.vh.publishes[status.DropUnroutable].Add(1)
-}
-
-// ExchangeCounts returns how much has been published to an exchange since the start.
-func (e *Engine) ExchangeCounts(vhost string, x *topology.Exchange) status.ExchangeCounts {
-	vh := e.vhost(vhost)
-	if vh == nil {
-		return status.ExchangeCounts{}
-	}
-	return vh.byExchange.Status(x, int64(e.rt.Now()))
+	p.c.shared.published[status.DropUnroutable].Add(1)
 }
 
 // through counts one publish that an exchange has passed on to some queues.
-func (t *sessionCounters) through(x *counts.Exchange, queues int) {
+func (t *sessionCounters) through(x *exchangeCounts, queues int) {
 	if t.exchange != x {
 		t.settleExchange()
 		t.exchange = x
@@ -101,8 +91,8 @@ func (t *sessionCounters) through(x *counts.Exchange, queues int) {
 
 func (t *sessionCounters) settleExchange() {
 	if t.exchange != nil {
-		t.exchange.In.Add(t.in)
-		t.exchange.Out.Add(t.out)
+		t.exchange.in.Add(t.in)
+		t.exchange.out.Add(t.out)
 	}
 	t.in, t.out = 0, 0
 }

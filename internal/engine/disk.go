@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/warrenmq/warren/internal/engine/durable"
@@ -35,7 +36,7 @@ type DiskConfig struct {
 	// ReadFiles bounds the file descriptors for files that are only read; 0 means 64.
 	ReadFiles int
 	// Uploads bounds the large bodies that are being written to files of their own;
-	// 0 means uploads.Most.
+	// 0 means maxUploads.
 	Uploads int
 	// HandJanitor leaves it to a test to call the janitor.
 	HandJanitor bool
@@ -89,7 +90,7 @@ func (e *Engine) openDisk(c Config) error {
 		return err
 	}
 	e.directory = j
-	e.uploads.Open(e.rt.Log, &e.rt.Alarm.Budget, c.Disk.BlobBytes, c.Disk.Uploads)
+	e.uploads.large, e.uploads.most = cmp.Or(c.Disk.BlobBytes, LargeBytes), int64(cmp.Or(c.Disk.Uploads, maxUploads))
 	return nil
 }
 

@@ -17,12 +17,10 @@ import (
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/core/topology"
-	"github.com/warrenmq/warren/internal/engine/counts"
 	"github.com/warrenmq/warren/internal/engine/events"
 	"github.com/warrenmq/warren/internal/engine/policy"
 	"github.com/warrenmq/warren/internal/engine/queues"
 	"github.com/warrenmq/warren/internal/engine/streams"
-	"github.com/warrenmq/warren/internal/engine/uploads"
 	"github.com/warrenmq/warren/internal/platform/clock"
 	"github.com/warrenmq/warren/internal/storage/store"
 )
@@ -62,7 +60,7 @@ type Engine struct {
 	output  atomic.Pointer[Output] // nil if others write the confirms
 	// directory looks after the data directory.
 	directory directory
-	uploads   uploads.Uploads // takes none without a data directory
+	uploads   uploads // takes none without a data directory
 	failed    atomic.Pointer[error]
 	streams   *streams.Type
 	replies   replies
@@ -81,7 +79,7 @@ type Engine struct {
 	// deleted has the sums of what was counted in virtual hosts that have been deleted.
 	deleted status.VHost
 
-	churn    counts.Churn
+	churn    churn
 	timeouts timeouts
 
 	lastQueueID atomic.Uint64
@@ -112,15 +110,13 @@ type VHost struct {
 	// duplicates is what they remember in order to remove duplicates.
 	duplicates queues.Duplicates
 
-	e         *Engine
-	publishes counts.Sums                      // what happens before a message is in a queue
-	byType    [topology.QueueTypes]counts.Sums // what happens in queues
-	discarded counts.Discards
-	inflow    counts.Inflow
-	traffic   counts.Traffic // bytes only
-	meter     counts.Meter
-
-	byExchange counts.ByExchange
+	e          *Engine
+	byProtocol [status.Protocols]protocolCounts
+	discarded  [status.DiscardKinds]atomic.Uint64
+	// readBytes and writtenBytes are what the clients have sent and received.
+	readBytes, writtenBytes atomic.Uint64
+	meter                   sharedMeter
+	byExchange              sync.Map // *topology.Exchange to *exchangeCounts, for those that somebody has published to
 }
 
 // New starts an engine. If there is a data directory, it recovers what that holds. Close ends the

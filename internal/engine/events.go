@@ -46,7 +46,7 @@ func (c *Session) event(key, by string, fields ...amqp.Field) {
 func (e *Engine) exchangesGone(vh *VHost, gone []*topology.Exchange, by string) {
 	for _, x := range gone {
 		vh.histories.Forget(x)
-		vh.byExchange.Forget(x)
+		vh.byExchange.Delete(x)
 		vh.duplicates.Forget(&e.rt.Alarm.Budget, x)
 		e.events.Exchange(vh.name, x, false, by)
 	}
@@ -75,7 +75,7 @@ func (c *Session) connectionEvent(created bool) {
 	}
 	s := c.conn.Status()
 	c.event("connection.created", c.user, events.Field("name", s.Connection), events.Field("node", c.e.rt.NodeName), events.Field("user", c.user),
-		events.Field("vhost", c.vh.name), events.Field("type", "network"), events.Field("protocol", "{0,9,1}"), events.Field("auth_mechanism", s.Mechanism),
+		events.Field("vhost", c.vh.name), events.Field("type", "network"), events.Field("protocol", s.ProtocolTerm()), events.Field("auth_mechanism", s.Mechanism),
 		events.Field("host", events.ErlangAddress(s.Host)), events.Field("port", int64(s.Port)),
 		events.Field("peer_host", events.ErlangAddress(s.PeerHost)), events.Field("peer_port", int64(s.PeerPort)), events.Field("ssl", s.TLS != nil),
 		events.Field("frame_max", int64(s.FrameMax)), events.Field("channel_max", int64(s.ChannelMax)), events.Field("timeout", int64(s.HeartbeatSeconds)),

@@ -11,7 +11,7 @@ import (
 	"github.com/warrenmq/warren/internal/storage/store"
 )
 
-// routeMove is routeByHeaders for the copy of a message that is being moved; see docs/moving.md.
+// routeMove is routeByHeaders for the copy of a message that is being moved; see docs/internals/moving.md.
 func (p *Publisher) routeMove(it *queues.Publish, r *route) (*route, *amqp.Error) {
 	c := p.c
 	props, _ := amqp.ScanProps(it.Rec.Props()) // check may have rewritten the record

@@ -67,7 +67,7 @@ func (p Probe) Record(r store.Ref) (message.Record, bool) { return p.rt.Record(r
 func (p Probe) ReleaseUpTo(durable session.Position) { p.releaseUpTo(durable) }
 
 // Uploads returns how many large bodies are being written to files.
-func (p Probe) Uploads() int64 { return p.uploads.Now() }
+func (p Probe) Uploads() int64 { return p.uploads.now.Load() }
 
 // Timers is how many queues have a deadline.
 func (p Probe) Timers() int { return p.rt.Timers() }

@@ -10,7 +10,6 @@ import (
 	"github.com/warrenmq/warren/internal/core/session"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/core/topology"
-	"github.com/warrenmq/warren/internal/engine/counts"
 	"github.com/warrenmq/warren/internal/engine/queues"
 	"github.com/warrenmq/warren/internal/storage/seglog"
 	"github.com/warrenmq/warren/internal/storage/store"
@@ -57,7 +56,7 @@ type route struct {
 	dedup       []queues.Filter      // exchanges on the way that remove duplicates
 	apart       bool                 // there is something in delayed or dedup
 	remember    []*topology.Exchange // exchanges on the way that remember the message
-	counts      *counts.Exchange     // of the exchange; nil if it was not looked up
+	counts      *exchangeCounts      // of the exchange; nil if it was not looked up
 	batch       uint64               // the batch that slot belongs to
 	slot        int                  // index in batch.routes
 }
@@ -239,7 +238,7 @@ func (c *Session) route(w *queues.Worker, exchange string, m topology.Message, f
 	if x, r.err = vh.top.CheckPublish(exchange); r.err != nil {
 		return r
 	}
-	r.topic, r.counts = isTopic(x), vh.byExchange.Of(x)
+	r.topic, r.counts = isTopic(x), vh.countsOf(x)
 	var defs []*topology.Queue
 	if forCache {
 		defs, r.err = vh.top.RouteForCache(exchange, m.Keys[0], &w.Route)
@@ -420,7 +419,7 @@ type flushed struct {
 
 // flush is Flush. Without commit, the caller has to make the log write the records.
 func (c *Session) flush(commit bool) (f flushed) {
-	c.counters.settle(c.vh)
+	c.counters.settle(c.shared)
 	batch := &c.batch
 	if len(batch.routes) == 0 && len(batch.settling) == 0 && len(batch.confirms) == 0 && !c.Worker.HasOwn() {
 		return f

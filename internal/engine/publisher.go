@@ -8,7 +8,6 @@ import (
 	"github.com/warrenmq/warren/internal/core/session"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/engine/queues"
-	"github.com/warrenmq/warren/internal/engine/uploads"
 )
 
 // Outcome says what has become of a run of publishes. They are numbered from 1, once the publisher confirms.
@@ -42,7 +41,7 @@ type Publisher struct {
 	missed     []Outcome   // the publishes of the current batch, or transaction, that were not accepted
 	inBatch    bool        // has publishes to confirm in the current batch
 
-	upload        *uploads.Upload // for the body that is arriving, nil if it goes to no blob
+	upload        *upload // for the body that is arriving, nil if it goes to no blob
 	tx            *tx
 	transactional atomic.Bool // tx is not nil
 	replyToken    string      // of direct replies, empty without a consumer of them

@@ -59,6 +59,7 @@ type Session struct {
 	routedQueues int
 	batch        batch
 	counters     sessionCounters
+	shared       *protocolCounts // where counters go at each flush
 	book         *rights.Book
 	rights       *rights.Rights // in book; see may
 }
@@ -91,9 +92,10 @@ func (e *Engine) newSession(vhost string, user rights.User, hidden bool) (*Sessi
 	return c, nil
 }
 
-// Enter gives the session its connection. From now on others can see the session.
+// Enter gives the session its connection, whose Client names the protocol. From now on others can see the session.
 func (c *Session) Enter(conn Connection) {
-	c.conn, c.Worker.Waits = conn, conn.Waits
+	c.conn, c.Worker.Waits, c.Worker.Protocol = conn, conn.Waits, conn.Client().Protocol
+	c.shared = &c.vh.byProtocol[c.Worker.Protocol]
 	if !c.hidden {
 		c.e.churn.ConnectionsOpened.Add(1)
 	}
@@ -158,10 +160,10 @@ func (c *Session) Alarm() *memory.Alarm { return c.e.rt.Alarm }
 func (c *Session) WaitWritten(p seglog.LSN) error { return c.e.rt.Log.WaitWritten(p) }
 
 // CountRead and CountWrite count bytes that were read from, and written to, the client.
-func (c *Session) CountRead(bytes int) { c.vh.traffic.ReadBytes.Add(uint64(bytes)) }
+func (c *Session) CountRead(bytes int) { c.vh.readBytes.Add(uint64(bytes)) }
 
 // CountWrite is explained at CountRead.
-func (c *Session) CountWrite(bytes int) { c.vh.traffic.WrittenBytes.Add(uint64(bytes)) }
+func (c *Session) CountWrite(bytes int) { c.vh.writtenBytes.Add(uint64(bytes)) }
 
 // CountChannel counts a channel that has been opened or closed.
 func (c *Session) CountChannel(number uint16, opened bool) {

@@ -178,13 +178,16 @@ func (e *Engine) VHostStatus(name string) status.VHost {
 	}
 	for _, c := range e.listed() {
 		if c.vh == vh {
-			s.Connections++
+			share, publishers := &s.ByProtocol[c.Worker.Protocol], s.Publishers
 			c.conn.SumChannels(&s)
+			s.Connections++
+			share.Connections++
+			share.Publishers += s.Publishers - publishers
 		}
 	}
 	s.Add(vh.counted())
 	var rates [status.Kinds + 4]float64
-	vh.meter.Read(int64(e.rt.Now()),
+	vh.meter.read(int64(e.rt.Now()),
 		queues.Readings(nil, &s.Counts, int64(s.Ready), int64(s.Unacked), int64(s.ReadBytes), int64(s.WrittenBytes)), rates[:])
 	s.Rates = status.Rates(rates[:status.Kinds])
 	s.ReadyRate, s.UnackedRate = rates[status.Kinds], rates[status.Kinds+1]
@@ -193,8 +196,8 @@ func (e *Engine) VHostStatus(name string) status.VHost {
 }
 
 // Count implements queues.VHost.
-func (vh *VHost) Count(t topology.QueueType, c *status.Counts) {
-	vh.byType[t].Add(c)
+func (vh *VHost) Count(p status.Protocol, t topology.QueueType, c *status.Counts) {
+	vh.byProtocol[p].byType[t].add(c)
 }
 
 // CountDiscarded implements queues.VHost.
@@ -204,12 +207,16 @@ func (vh *VHost) CountDiscarded(why status.Discard, messages int) {
 
 // counted returns the part of a virtual host's status that only grows.
 func (vh *VHost) counted() (s status.VHost) {
-	s.Counts, s.Inflow, s.Discarded = vh.publishes.Counts(), vh.inflow.Status(), vh.discarded.Status()
-	for t := range vh.byType {
-		s.ByType[t] = vh.byType[t].Counts()
-		s.Counts.Add(&s.ByType[t])
+	loadAll(s.Discarded[:], vh.discarded[:])
+	for p := range vh.byProtocol {
+		t := vh.byProtocol[p].totals()
+		s.ByProtocol[p] = t
+		s.Counts.Add(&t.Published)
+		for i := range t.ByType {
+			s.Counts.Add(&t.ByType[i])
+		}
 	}
-	s.ReadBytes, s.WrittenBytes = vh.traffic.ReadBytes.Load(), vh.traffic.WrittenBytes.Load()
+	s.ReadBytes, s.WrittenBytes = vh.readBytes.Load(), vh.writtenBytes.Load()
 	return s
 }
 
@@ -223,7 +230,7 @@ func (e *Engine) NodeStatus() status.Node {
 			TimedOut: e.timeouts.count.Load(), Deduplicated: e.rt.Deduplicated.Load(),
 		},
 	}
-	e.churn.AddTo(&n.Churn)
+	e.churn.addTo(&n.Churn)
 	e.mu.RLock()
 	n.Deleted = e.deleted
 	e.mu.RUnlock()

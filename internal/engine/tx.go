@@ -5,7 +5,6 @@ import (
 
 	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/message"
-	"github.com/warrenmq/warren/internal/engine/counts"
 	"github.com/warrenmq/warren/internal/engine/memory"
 	"github.com/warrenmq/warren/internal/engine/queues"
 	"github.com/warrenmq/warren/internal/storage/store"
@@ -48,7 +47,7 @@ type txPublish struct {
 	queues []*queues.Queue
 	// replies are the targets of those routing keys that are reply addresses.
 	replies []*replyTarget
-	counts  *counts.Exchange // nil if the publish does not count for its exchange
+	counts  *exchangeCounts // nil if the publish does not count for its exchange
 }
 
 type txSettle struct {

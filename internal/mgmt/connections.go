@@ -167,7 +167,7 @@ func (q *request) connectionRow(s *status.Connection, noTLS any) object {
 	}
 	o := object{
 		{"name", s.Connection}, {"node", q.api.NodeName}, {"vhost", s.VHost}, {"user", s.User}, {"user_who_performed_action", s.User},
-		{"state", state}, {"type", kind}, {"protocol", "AMQP 0-9-1"}, {"auth_mechanism", s.Mechanism},
+		{"state", state}, {"type", kind}, {"protocol", s.ProtocolName()}, {"auth_mechanism", s.Mechanism},
 		{"peer_host", s.PeerHost}, {"peer_port", s.PeerPort}, {"host", s.Host}, {"port", s.Port},
 		{"client_properties", httpapi.Table(s.Properties)}, {"connected_at", s.Opened.UnixMilli()},
 		{"channels", s.Channels}, {"channel_max", s.ChannelMax}, {"frame_max", s.FrameMax}, {"timeout", s.HeartbeatSeconds},

@@ -203,6 +203,14 @@ func protocolNames(name string) []string {
 		return []string{"amqp"}
 	case "amqps":
 		return []string{"amqp/ssl"}
+	case "stomp1.0", "stomp1.1", "stomp1.2", "stomp10", "stomp11", "stomp12":
+		return []string{"stomp"}
+	case "stomps", "stomp+tls", "stomp+ssl":
+		return []string{"stomp/ssl"}
+	case "web-stomp", "web_stomp", "webstomp":
+		return []string{"http/web-stomp"}
+	case "web-stomp+tls", "web-stomp+ssl", "web_stomp+tls", "web_stomp+ssl", "webstomp+tls", "webstomp+ssl":
+		return []string{"https/web-stomp"}
 	}
 	return []string{name}
 }

@@ -11,7 +11,7 @@ func (q *request) loginAttempts() error {
 		return httpapi.ErrNotFound()
 	}
 	rows := []object{}
-	for _, p := range []auth.Protocol{auth.HTTP, auth.AMQP} {
+	for _, p := range auth.ReportedProtocols(q.api.Users.Attempts) {
 		n := q.api.Users.Attempts(p)
 		rows = append(rows, object{{"protocol", p.String()}, {"auth_attempts", n.Succeeded + n.Failed},
 			{"auth_attempts_failed", n.Failed}, {"auth_attempts_succeeded", n.Succeeded}})

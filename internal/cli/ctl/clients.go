@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/warrenmq/warren/internal/cli/command"
@@ -18,6 +19,7 @@ func clientVerbs() []Verb {
 	pause := flag{name: "per-connection-delay", initial: "0", usage: "milliseconds to wait after each connection, so that the clients do not all come back at once"}
 	return []Verb{
 		connectionColumns().verb("list_connections", "List connections of clients", byName, everywhereOf("connections"), nil),
+		stompColumns().verb("list_stomp_connections", "List connections of STOMP clients", "the columns are those of list_connections", everywhereOf("connections"), nil),
 		channelColumns().verb("list_channels", "List channels", byName, everywhereOf("channels"), nil),
 		consumerColumns().verb("list_consumers", "List consumers", byName, inVHost("consumers"), nil),
 		{Name: "close_connection", Args: "CONNECTION REASON", Short: "Close a connection, and tell the client why", Differs: byName, run: func(c *call) error {
@@ -41,6 +43,15 @@ func connectionColumns() *list {
 		ssl ssl_protocol ssl_cipher ssl_hash ssl_key_exchange peer_cert_subject peer_cert_issuer peer_cert_validity peer_cert_serial_number container_id
 		channels channel_max protocol auth_mechanism timeout frame_max client_properties connected_at
 		recv_oct recv_cnt send_oct send_cnt send_pend user_provided_name`}
+}
+
+func stompColumns() *list {
+	l := connectionColumns()
+	l.initial, l.columns = "conn_name protocol", l.columns+" conn_name=name"
+	l.only = func(*call) (func(mgmtclient.Object) bool, error) {
+		return func(o mgmtclient.Object) bool { return strings.Contains(o.Text("protocol"), "STOMP") }, nil
+	}
+	return l
 }
 
 func channelColumns() *list {

@@ -46,8 +46,8 @@ func Elsewhere() map[string]string {
 		{"list_bindings shows the share of each queue, which is the routing key of its binding", "consistent_hash_exchange_ring_state"},
 
 		{"there is no federation here; a shovel moves messages between brokers: set_parameter shovel, and shovel_status", "federation_status restart_federation_link"},
-		{"all clients speak AMQP 0-9-1 here, also those of streams: see list_connections and list_consumers", `list_mqtt_connections list_web_mqtt_connections
-			list_stomp_connections list_amqp10_connections list_stream_connections list_stream_consumers list_stream_publishers
+		{"clients speak AMQP 0-9-1 or STOMP here, also those of streams: see list_connections and list_consumers", `list_mqtt_connections list_web_mqtt_connections
+			list_amqp10_connections list_stream_connections list_stream_consumers list_stream_publishers
 			list_stream_consumer_groups list_stream_group_consumers activate_stream_consumer decommission_mqtt_node`},
 		{"there are no super streams here; an exchange of type x-consistent-hash distributes messages over streams", "add_super_stream delete_super_stream"},
 		{"GET /api/queues/VHOST/STREAM has the positions of named consumers, as consumer_positions", "list_stream_tracking"},

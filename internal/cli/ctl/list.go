@@ -24,7 +24,7 @@ type list struct {
 	// are needed.
 	long bool
 	// flags are the verb's own, by which only selects objects. Nil selects all. It sees the
-	// columns that are asked for, and state and node.
+	// columns that are asked for, and state, node and protocol.
 	flags []flag
 	only  func(*call) (func(mgmtclient.Object) bool, error)
 }
@@ -97,7 +97,7 @@ func (l *list) verb(name, short, differs string, from func(*call) string, edit f
 			}
 		}
 		if keep != nil {
-			needed = append(slices.Clone(chosen), column{path: "state"}, column{path: "node"})
+			needed = append(slices.Clone(chosen), column{path: "state"}, column{path: "node"}, column{path: "protocol"})
 		}
 		var objects []mgmtclient.Object
 		if l.long {

@@ -17,6 +17,8 @@ type Consumer struct {
 	Exclusive bool
 	// Priority is the x-priority argument; higher goes first.
 	Priority int
+	// Protocol is for the host, which counts deliveries by it. The machine does not read it.
+	Protocol uint8
 
 	attached bool
 	blocked  bool

@@ -98,11 +98,14 @@ type Client struct {
 	PeerPort   int
 	User       string
 	VHost      string
+	Protocol   Protocol
 }
 
 // Connection is the state of a client connection at one moment.
 type Connection struct {
 	Client
+	ProtocolVersion  string // as negotiated, such as 1.2; empty for AMQP091
+	WebSocket        bool
 	Host             string // the broker's end
 	Port             int
 	Properties       amqp.Table // the client's properties, as it sent them
@@ -235,9 +238,8 @@ type VHost struct {
 	ReadyRate, UnackedRate          float64
 	ReadBytes, WrittenBytes         uint64
 	ReadBytesRate, WrittenBytesRate float64
-	// ByType divides the deliveries and acknowledgements in Counts by queue type.
-	ByType [topology.QueueTypes]Counts
-	Inflow Inflow
+	// ByProtocol divides Counts by the protocol of the clients.
+	ByProtocol [Protocols]ProtocolTotals
 	// Discarded counts the messages that were thrown away on request.
 	Discarded Discards
 	// Publishers is the number of channels on which something was published. Unconfirmed is the number
@@ -267,10 +269,9 @@ func (v *VHost) Add(w VHost) {
 	v.ReadBytes += w.ReadBytes
 	v.WrittenBytes += w.WrittenBytes
 	v.ReadBytesRate += w.ReadBytesRate
-	for i := range v.ByType {
-		v.ByType[i].Add(&w.ByType[i])
+	for i := range v.ByProtocol {
+		v.ByProtocol[i].Add(&w.ByProtocol[i])
 	}
-	v.Inflow.Add(&w.Inflow)
 	v.Discarded.Add(&w.Discarded)
 	v.Publishers += w.Publishers
 	v.Unconfirmed += w.Unconfirmed
@@ -294,6 +295,8 @@ type Churn struct {
 	Deduplicated uint64
 	// EventsLost counts the readers of events that were disconnected because they were too slow.
 	EventsLost uint64
+	// DecoderPanics counts the connections that were ended by a panic while their bytes were decoded.
+	DecoderPanics [Protocols]uint64
 }
 
 // DeadLetters is how many messages have left their queues as dead letters, for a reason and one kind of queue.
@@ -334,14 +337,14 @@ type Node struct {
 	Log              *Log   // nil without a directory
 	Failed           error  // the reason why nothing is confirmed any more
 	Churn            Churn
-	// Deleted contains the counts of deleted virtual hosts: Counts, ByType, Inflow and bytes. Sums over
+	// Deleted contains the counts of deleted virtual hosts: Counts, ByProtocol and bytes. Sums over
 	// all virtual hosts include it, so that they only grow.
 	Deleted VHost
 }
 
 // Listener is an address on which the broker accepts connections.
 type Listener struct {
-	Protocol string // amqp, http, and with TLS amqp/ssl, https
+	Protocol string // http, https, or what Protocol.Listener returns
 	Host     string
 	Port     int
 	TLS      bool

@@ -84,7 +84,7 @@ func (m *Mover) GiveBack(tags ...uint64) error {
 	return errorOrNil(m.s.decide(queues.Undelivered, tags))
 }
 
-// Publish publishes a copy; see docs/moving.md. While an alarm is up it waits, until ctx ends. After the next Wait, Outcome
+// Publish publishes a copy; see docs/internals/moving.md. While an alarm is up it waits, until ctx ends. After the next Wait, Outcome
 // says what has become of the copy. After an error nothing is published.
 func (m *Mover) Publish(ctx context.Context, c status.Move) (number uint64, err error) {
 	if alarm := m.s.Alarm(); alarm.Up() {

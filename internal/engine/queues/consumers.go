@@ -104,32 +104,23 @@ func (w *Worker) Refuse(d *queue.Delivery) { w.refuse = append(w.refuse, *d) }
 // Sent counts a delivery that has been sent. It returns the position up to which the log has to be
 // written before the client may see the delivery, 0 if there is none.
 func (w *Worker) Sent(q *Queue, d *queue.Delivery) (before seglog.LSN) {
-	again := d.Entry.Flags&queue.Redelivered != 0
-	if d.Done {
-		w.counted.add(q, status.DeliverNoAck)
-	} else {
-		w.counted.add(q, status.Deliver)
-	}
-	if again {
-		w.counted.add(q, status.Redeliver)
-	}
-	return w.after(q, d)
+	return w.sent(q, d, status.Protocol(d.Consumer.Protocol), status.Deliver, status.DeliverNoAck)
 }
 
 // SentPolled is Sent for a message that was polled.
 func (w *Worker) SentPolled(q *Queue, d *queue.Delivery) (before seglog.LSN) {
-	if d.Done {
-		w.counted.add(q, status.GetNoAck)
-	} else {
-		w.counted.add(q, status.Get)
-	}
-	if d.Entry.Flags&queue.Redelivered != 0 {
-		w.counted.add(q, status.Redeliver)
-	}
-	return w.after(q, d)
+	return w.sent(q, d, w.Protocol, status.Get, status.GetNoAck)
 }
 
-func (w *Worker) after(q *Queue, d *queue.Delivery) seglog.LSN {
+func (w *Worker) sent(q *Queue, d *queue.Delivery, p status.Protocol, kind, noAck status.Kind) seglog.LSN {
+	if d.Done {
+		kind = noAck
+	}
+	counts := w.counted.of(q, p)
+	counts[kind]++
+	if d.Entry.Flags&queue.Redelivered != 0 {
+		counts[status.Redeliver]++
+	}
 	if d.Done {
 		w.rel.Drop(store.Ref(d.Entry.Ref))
 	} else if q.logsDeliveries {
@@ -154,6 +145,7 @@ func (q *Queue) Subscribe(w *Worker, c *queue.Consumer, started func()) *amqp.Er
 	if q.deleted {
 		return q.vh.NoQueue(q.def.Name)
 	}
+	c.Protocol = uint8(w.Protocol)
 	if err := q.contents.Subscribe(w, c); err != nil {
 		return err
 	}
@@ -238,7 +230,7 @@ func (q *Queue) Get(w *Worker, noAck bool, to Polled) (ok bool, err *amqp.Error)
 			w.logFacts(q) // before it can be sent
 			to.Got(w, q, &d, rec, q.m.ReadyCount())
 		} else if fetch == 0 {
-			w.counted.add(q, status.GetEmpty)
+			w.counted.of(q, w.Protocol)[status.GetEmpty]++
 		}
 		w.applyOutput(q)
 		q.mu.Unlock()

@@ -142,7 +142,7 @@ func (w *Worker) keepExpired(q *Queue) {
 // countDropped counts a dead letter that no queue has taken. Called with the source's lock held.
 func (d *deadLetter) countDropped() {
 	if d.q.def.Delaying {
-		d.q.vh.Count(topology.Classic, &status.Counts{status.DropUnroutable: 1})
+		d.q.vh.Count(status.AMQP091, topology.Classic, &status.Counts{status.DropUnroutable: 1})
 	} else if !d.refused {
 		d.q.m.CountDropped()
 	}

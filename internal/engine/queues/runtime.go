@@ -93,7 +93,7 @@ type VHost interface {
 	// Traced reports whether the firehose wants copies of messages. It takes no lock.
 	Traced() bool
 	// Count adds what a worker has counted in queues of one type.
-	Count(t topology.QueueType, c *status.Counts)
+	Count(p status.Protocol, t topology.QueueType, c *status.Counts)
 	// CountDiscarded counts messages that were thrown away on request.
 	CountDiscarded(why status.Discard, messages int)
 }

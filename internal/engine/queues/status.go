@@ -104,31 +104,35 @@ func (q *Queue) AddTo(s *status.VHost) {
 	defer q.mu.Unlock()
 	s.Queues++
 	s.Consumers += len(q.contents.Consumers())
+	for _, c := range q.contents.Consumers() {
+		s.ByProtocol[c.Protocol].Consumers++
+	}
 	q.contents.AddTo(s)
 }
 
-// workerCounts counts what a worker has handed out during a batch, for one virtual host and queue type at a time.
+// workerCounts counts what a worker has handed out during a batch, for one virtual host, queue type and protocol at a time.
 type workerCounts struct {
-	q      *Queue        // the last queue counted
-	counts status.Counts // of queues of the same type as q
+	q        *Queue // the last queue counted
+	protocol status.Protocol
+	counts   status.Counts // of queues of the same type as q
 }
 
 func (t *workerCounts) settle() {
 	if t.q != nil {
-		t.q.vh.Count(t.q.Type(), &t.counts)
+		t.q.vh.Count(t.protocol, t.q.Type(), &t.counts)
 		*t = workerCounts{}
 	}
 }
 
-// add counts one event of q.
-func (t *workerCounts) add(q *Queue, k status.Kind) {
-	if t.q != q {
-		if t.q != nil && (t.q.vh != q.vh || t.q.Type() != q.Type()) {
+// of returns the counts for what q hands out to clients of a protocol. They are valid until the next call.
+func (t *workerCounts) of(q *Queue, p status.Protocol) *status.Counts {
+	if t.q != q || t.protocol != p {
+		if t.q != nil && (t.protocol != p || t.q.vh != q.vh || t.q.Type() != q.Type()) {
 			t.settle()
 		}
-		t.q = q
+		t.q, t.protocol = q, p
 	}
-	t.counts[k]++
+	return &t.counts
 }
 
 // Type returns the queue's type.

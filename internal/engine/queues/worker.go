@@ -3,6 +3,7 @@ package queues
 import (
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/queue"
+	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/storage/seglog"
 	"github.com/warrenmq/warren/internal/storage/store"
@@ -30,6 +31,8 @@ type Worker struct {
 	later    []func()
 	remains  []queue.Remains // of deleted queues
 	counted  workerCounts
+	// Protocol is that of the client that subscribes and polls with this worker.
+	Protocol status.Protocol
 	// Waits is called, without locks, before the worker waits for the disk. It returns the function to call
 	// afterwards. It may be nil.
 	Waits func() (goOn func())

@@ -54,6 +54,10 @@ func (e *Exporter) node(t *text, n *status.Node) {
 	t.counter("warren_consumer_timeouts_total", "Messages that went back to their queues because they were not acknowledged in time", n.Churn.TimedOut)
 	t.counter("warren_messages_deduplicated_total", "Duplicates that exchanges and queues have dropped", n.Churn.Deduplicated)
 	t.counter("warren_event_streams_cut_total", "Streams of events that were ended because their client did not keep up", n.Churn.EventsLost)
+	panics := t.family("counter", "warren_decoder_panics_total", "Connections that were ended by a fault of the broker while it decoded their bytes")
+	for p, count := range n.Churn.DecoderPanics {
+		t.sample(panics, label("protocol", status.Protocol(p).String()), float64(count))
+	}
 	if l := n.Log; l != nil {
 		t.histogram("warren_log_sync_seconds", "How long writes to the log took, with their sync", "", l.Syncs.Bounds, l.Syncs.Counts, l.Syncs.Sum)
 		t.histogram("warren_log_batch_bytes", "How much became durable at once", "", l.Batches.Bounds, l.Batches.Counts, l.Batches.Sum)
@@ -120,7 +124,7 @@ func (e *Exporter) logins(t *text) {
 		{"auth_attempts_failed_total", "Tries to log in that failed", func(n auth.Attempts) uint64 { return n.Failed }},
 	} {
 		name := t.family("counter", m.name, m.help)
-		for _, p := range []auth.Protocol{auth.HTTP, auth.AMQP} {
+		for _, p := range auth.ReportedProtocols(e.Attempts) {
 			t.sample(name, label("protocol", p.String()), float64(m.of(e.Attempts(p))))
 		}
 	}

@@ -59,27 +59,41 @@ func queueSums(t *text, sum *status.VHost) {
 	}
 }
 
-// ofProtocol is the label for everything that AMQP clients do.
-const ofProtocol = `protocol="amqp091"`
+// protocolsInUse returns the protocols that have samples: AMQP 0-9-1, and any other that a client has used.
+func protocolsInUse(sum *status.VHost) (list []status.Protocol) {
+	for p := range status.Protocols {
+		if p == status.AMQP091 || sum.ByProtocol[p] != (status.ProtocolTotals{}) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
 
 // globals writes the metrics that begin with rabbitmq_global_, and the message sizes.
 func globals(t *text, sum *status.VHost) {
-	c := &sum.Counts
-	global := func(kind, name, help string, value uint64) {
-		t.one(kind, "global_"+name, help, ofProtocol, float64(value))
+	type totals = *status.ProtocolTotals
+	protocols := protocolsInUse(sum)
+	global := func(kind, name, help string, value func(totals) uint64) {
+		name = t.family(kind, "global_"+name, help)
+		for _, p := range protocols {
+			t.sample(name, label("protocol", p.String()), float64(value(&sum.ByProtocol[p])))
+		}
 	}
-	global("counter", "messages_received_total", "Messages received from publishers", c[status.Publish])
-	global("counter", "messages_received_confirm_total", "Messages received on channels with confirms or transactions", sum.Inflow.ToConfirm)
-	global("counter", "messages_confirmed_total", "Messages confirmed to publishers", c[status.Confirm])
-	global("counter", "messages_routed_total", "Messages routed to queues, counted once for each queue", sum.Inflow.Routed)
-	global("counter", "messages_unroutable_returned_total", "Messages that no queue wanted and that went back", c[status.ReturnUnroutable])
-	global("counter", "messages_unroutable_dropped_total", "Messages that no queue wanted and that were dropped", c[status.DropUnroutable])
-	global("gauge", "publishers", "Channels on which something was published", uint64(sum.Publishers))
-	global("gauge", "consumers", "Consumers", uint64(sum.Consumers))
+	count := func(k status.Kind) func(totals) uint64 { return func(s totals) uint64 { return s.Published[k] } }
+	global("counter", "messages_received_total", "Messages received from publishers", count(status.Publish))
+	global("counter", "messages_received_confirm_total", "Messages received on channels with confirms or transactions", func(s totals) uint64 { return s.Inflow.ToConfirm })
+	global("counter", "messages_confirmed_total", "Messages confirmed to publishers", count(status.Confirm))
+	global("counter", "messages_routed_total", "Messages routed to queues, counted once for each queue", func(s totals) uint64 { return s.Inflow.Routed })
+	global("counter", "messages_unroutable_returned_total", "Messages that no queue wanted and that went back", count(status.ReturnUnroutable))
+	global("counter", "messages_unroutable_dropped_total", "Messages that no queue wanted and that were dropped", count(status.DropUnroutable))
+	global("gauge", "publishers", "Channels on which something was published", func(s totals) uint64 { return uint64(s.Publishers) })
+	global("gauge", "consumers", "Consumers", func(s totals) uint64 { return uint64(s.Consumers) })
 	byType := func(name, help string, value func(*status.Counts) uint64) {
 		name = t.family("counter", "global_"+name, help)
-		for _, of := range []topology.QueueType{topology.Classic, topology.Quorum, topology.Stream} {
-			t.sample(name, ofProtocol+","+queueType(of), float64(value(&sum.ByType[of])))
+		for _, p := range protocols {
+			for _, of := range []topology.QueueType{topology.Classic, topology.Quorum, topology.Stream} {
+				t.sample(name, label("protocol", p.String())+","+queueType(of), float64(value(&sum.ByProtocol[p].ByType[of])))
+			}
 		}
 	}
 	byType("messages_delivered_total", "Messages handed out, pushed and polled", (*status.Counts).DeliverGet)
@@ -98,7 +112,11 @@ func globals(t *text, sum *status.VHost) {
 	for _, b := range status.SizeBounds() {
 		bounds = append(bounds, float64(b))
 	}
-	t.histogram("message_size_bytes", "Size of messages received from publishers", ofProtocol, bounds, sum.Inflow.Sizes[:], float64(sum.Inflow.Bytes))
+	sizes := t.family("histogram", "message_size_bytes", "Size of messages received from publishers")
+	for _, p := range protocols {
+		in := &sum.ByProtocol[p].Inflow
+		t.buckets(sizes, label("protocol", p.String()), bounds, in.Sizes[:], float64(in.Bytes))
+	}
 }
 
 // channelSums writes totals under the names that older dashboards use. RabbitMQ forgets
@@ -119,8 +137,12 @@ func channelSums(t *text, sum *status.VHost) {
 	for _, m := range delivered() {
 		t.counter("queue_"+m.name, m.help, sum.Counts[m.kind])
 	}
+	var routed uint64
+	for p := range sum.ByProtocol {
+		routed += sum.ByProtocol[p].Inflow.Routed
+	}
 	for _, name := range publishedToQueues() {
-		t.counter(name, "Messages published to queues, counted once for each queue", sum.Inflow.Routed)
+		t.counter(name, "Messages published to queues, counted once for each queue", routed)
 	}
 }
 

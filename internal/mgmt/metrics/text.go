@@ -53,7 +53,11 @@ func (t *text) counter(name, help string, value uint64) {
 // histogram writes the counts for each bound. counts has one more element, for values
 // above the last bound.
 func (t *text) histogram(name, help, labels string, bounds []float64, counts []uint64, sum float64) {
-	name = t.family("histogram", name, help)
+	t.buckets(t.family("histogram", name, help), labels, bounds, counts, sum)
+}
+
+// buckets writes the samples of one histogram of a family.
+func (t *text) buckets(name, labels string, bounds []float64, counts []uint64, sum float64) {
 	and := ""
 	if labels != "" {
 		and = ","

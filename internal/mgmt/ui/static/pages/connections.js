@@ -27,6 +27,7 @@ export const connections = listPage({
           ? mark(t('blocked'), t('It may not publish until an alarm is over.'), 'bad')
           : mark(t('running')),
     },
+    { id: 'protocol', title: 'Protocol', minor: true, cell: (x) => x.protocol },
     { id: 'ssl', title: 'TLS', minor: true, hidden: true, cell: (x) => (x.ssl ? x.ssl_protocol : t('no')) },
     { id: 'channels', title: 'Channels', number: true, minor: true, cell: (x) => number(x.channels) },
     {
