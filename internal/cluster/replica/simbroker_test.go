@@ -346,6 +346,7 @@ type client struct{ engine.Connection }
 
 func (client) Waits() (goOn func())    { return func() {} }
 func (client) Credited(*queues.Worker) {}
+func (client) Client() status.Client   { return status.Client{} }
 
 // The publisher's methods for the engine.
 func (p *publisher) Returned(uint64, status.Result, queues.Message) {}
