@@ -51,14 +51,14 @@ type Telemetry struct {
 	consumed   metric.Int64Counter     // messaging.client.consumed.messages
 	settled    metric.Int64Counter     // warren.reliable.settled
 
-	destinations names
+	destinations *names // a pointer, so that Telemetry stays comparable
 }
 
 // New returns a Telemetry that reports to the given providers. If an instrument cannot be created,
 // New returns the meter's error.
 func New(traces trace.TracerProvider, meters metric.MeterProvider) (*Telemetry, error) {
 	meter := meters.Meter(scope)
-	t := &Telemetry{tracer: traces.Tracer(scope)}
+	t := &Telemetry{tracer: traces.Tracer(scope), destinations: &names{}}
 	var errs [5]error
 	t.operations, errs[0] = meter.Float64Histogram("messaging.client.operation.duration", metric.WithUnit("s"),
 		metric.WithDescription("Time from publishing a message until the broker has confirmed it"))
