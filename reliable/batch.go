@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/reliable/dedup"
-	"github.com/warrenmq/warren/reliable/internal/gather"
 	"github.com/warrenmq/warren/reliable/internal/isolate"
 )
 
@@ -53,12 +52,12 @@ func ConsumeBatch[T any](ctx context.Context, c *Client, from Queue, b Batch, ha
 	}
 	// Each message of a batch occupies a handler, which waits until the batch is done.
 	handlers := b.Size * config.concurrency
-	g := &gather.Gatherer[*Message[T]]{Size: b.Size, Wait: b.Wait, Handle: batchHandler(handle)}
+	g := &gatherer[*Message[T]]{size: b.Size, wait: b.Wait, handle: batchHandler(handle)}
 	options = append(options[:len(options):len(options)], Concurrency(handlers), func(c *consumeConfig) {
 		c.prefetch = max(c.prefetch, min(2*handlers, maxPrefetch))
-		c.begun = func(life context.Context) { g.Life = life }
+		c.begun = func(life context.Context) { g.life = life }
 	})
-	return consume(ctx, c, from, typed(c.config.Codec, g.Add), options)
+	return consume(ctx, c, from, typed(c.config.Codec, g.add), options)
 }
 
 // batchHandler makes the handler of a whole batch. Methods of the error that handle returns are the

@@ -11,7 +11,6 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/warrenmq/warren/reliable/internal/declare"
 	"github.com/warrenmq/warren/reliable/internal/ending"
 	"github.com/warrenmq/warren/reliable/internal/link"
 	"github.com/warrenmq/warren/reliable/internal/sender"
@@ -28,7 +27,7 @@ type Client struct {
 	ids       uid.Generator
 	publish   *link.Link
 
-	declarer *declare.Declarer
+	declarer declarer
 
 	consuming ending.Gate // held while the connection for consuming is opened
 
@@ -61,8 +60,9 @@ func Open(ctx context.Context, t Transport, config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{config: config, transport: t, declarer: declare.New(connection, config.Passive, config.Logger), consuming: ending.NewGate(),
-		senders: map[*sender.Sender]struct{}{}, consumers: map[*Consumer]struct{}{}}
+	c := &Client{config: config, transport: t, consuming: ending.NewGate(),
+		declarer: declarer{passive: config.Passive, log: config.Logger, gate: ending.NewGate(), renewals: map[*link.Link]uint64{}},
+		senders:  map[*sender.Sender]struct{}{}, consumers: map[*Consumer]struct{}{}}
 	if c.publish, err = c.open(ctx, "publish"); err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func (c *Client) newSender(window int) (*sender.Sender, error) {
 // senderOf makes a sender on the connection for publishing.
 func (c *Client) senderOf(window int) *sender.Sender {
 	return sender.New(sender.Config{Link: c.publish, Window: window, Logger: c.config.Logger, Failure: failure,
-		Prepare: func(ctx context.Context, conn *link.Conn) error { return c.declarer.Renew(ctx, c.publish, conn) }})
+		Prepare: func(ctx context.Context, conn *link.Conn) error { return c.declarer.renew(ctx, c.publish, conn) }})
 }
 
 // startSender starts a sender. The caller holds c.mu and has checked that the client is not closed.

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"github.com/warrenmq/warren/reliable/internal/limit"
 )
 
 // HandlerFunc handles a message whose body has not been decoded. Its error decides what happens to
@@ -28,8 +26,8 @@ type consumeConfig struct {
 	middleware   []Middleware
 	exclusive    bool
 	once         *idempotence
-	rate         *limit.Rate
-	breaker      *limit.Breaker
+	rate         *tokenBucket
+	breaker      *breaker
 	begun        func(life context.Context) // called before the first delivery; set only by ConsumeBatch
 }
 
@@ -116,10 +114,10 @@ func consumeConfigOf(options []ConsumeOption) (c consumeConfig, err error) {
 		err = c.once.validate()
 	}
 	if c.rate != nil && err == nil {
-		err = c.rate.Validate()
+		err = c.rate.validate()
 	}
 	if c.breaker != nil && err == nil {
-		err = c.breaker.Validate(MaxDelay)
+		err = c.breaker.validate()
 	}
 	return c, err
 }

@@ -10,7 +10,6 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/internal/core/deadletter"
-	"github.com/warrenmq/warren/reliable/internal/browse"
 	"github.com/warrenmq/warren/reliable/internal/letter"
 )
 
@@ -141,43 +140,16 @@ type held struct {
 	DeadLetter
 	odd  letter.Odd
 	same deadletter.Identity // zero if it has no id
-	from *browse.Message
+	walk *walk
+	tag  uint64
 }
 
-// visitor looks at dead letters. finish is called once, after the last call of look.
+// visitor looks at dead letters. finish is called once, after the last call of look, even
+// after an error. The walk ends if look returns an error, or more is false.
 type visitor interface {
 	look(ctx context.Context, h *held) (more bool, err error)
 	finish(ctx context.Context)
 }
-
-// reader is a browse.Visitor that reads messages as dead letters and passes them to a visitor.
-type reader struct {
-	visitor
-	queue string
-	seen  map[deadletter.Identity]bool
-	// When the visitor has enough, the reader may have to go on to keep the queue's order: to the end, or
-	// past the messages that have been given back before.
-	enough, toTheEnd, pastReturned bool
-}
-
-func (r *reader) Look(ctx context.Context, m *browse.Message) (more bool, err error) {
-	_, returned := m.Delivery.Headers["x-acquired-count"]
-	goOn := r.toTheEnd || r.pastReturned && returned
-	if r.enough {
-		return goOn, nil
-	}
-	l, odd := letter.Read(r.queue, m.Delivery)
-	h := &held{DeadLetter: deadLetterOf(&l), odd: odd, from: m}
-	if same, ok := l.Identity(); ok {
-		h.same, h.Duplicate = same, r.seen[same]
-		r.seen[same] = true
-	}
-	more, err = r.look(ctx, h)
-	r.enough = !more
-	return more || goOn, err
-}
-
-func (r *reader) Finish(ctx context.Context) { r.finish(ctx) }
 
 // visit passes each message that is in the queue now to v, one after the other. At the end it gives
 // back those that v has not removed.
@@ -190,9 +162,7 @@ func (d *DeadLetters) visit(ctx context.Context, v visitor) error {
 	if err != nil {
 		return fmt.Errorf("reliable: dead letters in %q: %w", d.queue, err)
 	}
-	how := browse.Options{Settle: d.client.server.SettleTime(), ExactCount: d.client.server.CountsExactly(), NotAutoDelete: d.ours}
-	err = browse.Queue(ctx, conn, d.queue, how, &reader{visitor: v, queue: d.queue, seen: map[deadletter.Identity]bool{},
-		toTheEnd: d.toTheEnd, pastReturned: d.client.server.ReturnsBehindReturned()})
+	err = d.browse(ctx, conn, v)
 	if refused, ok := errors.AsType[*amqp.Error](err); ok && refused.Code == amqp.NotFound && d.without {
 		return nil
 	}

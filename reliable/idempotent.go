@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/reliable/dedup"
-	"github.com/warrenmq/warren/reliable/internal/steady"
+	"github.com/warrenmq/warren/reliable/internal/isolate"
 )
 
 // Transactor is a dedup.Store that can write its record in the same transaction as the handler's
@@ -88,7 +88,7 @@ func newIdempotence(name string, store dedup.Store, tx Transactor, options []Ide
 		o(i)
 	}
 	if store != nil {
-		i.store = steady.Store(store)
+		i.store = steadyStore{store}
 	}
 	return i
 }
@@ -162,7 +162,7 @@ func (c *Consumer) inTx(t *task) error {
 	called := false
 	var failed error
 	var claim dedup.Claim
-	err := steady.Call(func() (err error) {
+	err := callSteadily(func() (err error) {
 		claim, err = once.tx.InTx(c.work, t.key, t.at, once.life, func(ctx context.Context) error {
 			called = true
 			failed = c.try(ctx, t.d)
@@ -253,4 +253,28 @@ func (c *Consumer) patiently(f func() error) error {
 			return err
 		}
 	}
+}
+
+// steadyStore is a store of the user whose methods return, with errors in place of panics.
+type steadyStore struct{ dedup.Store }
+
+func (s steadyStore) Begin(ctx context.Context, key dedup.Key, attempt dedup.Attempt, life dedup.Lifetimes) (claim dedup.Claim, err error) {
+	err = callSteadily(func() (err error) { claim, err = s.Store.Begin(ctx, key, attempt, life); return err })
+	return claim, err
+}
+
+func (s steadyStore) Complete(ctx context.Context, c dedup.Claim) error {
+	return callSteadily(func() error { return s.Store.Complete(ctx, c) })
+}
+
+func (s steadyStore) Release(ctx context.Context, c dedup.Claim, next dedup.Attempt) error {
+	return callSteadily(func() error { return s.Store.Release(ctx, c, next) })
+}
+
+// callSteadily calls the user's function f, and turns a panic or runtime.Goexit into an error.
+func callSteadily(f func() error) (err error) {
+	if exit := isolate.Call(func() { err = f() }); exit != nil {
+		return exit
+	}
+	return err
 }

@@ -42,7 +42,7 @@ type letterTarget struct {
 }
 
 func (d *DeadLetters) openTarget(ctx context.Context) (*letterTarget, error) {
-	conn, err := d.client.declarer.Renewed(d.client.publish)(ctx, 0)
+	conn, err := d.client.declarer.renewed(d.client.publish)(ctx, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,7 @@ func (c *Client) retryNetwork(ctx context.Context, q Queue) topology.Network {
 	}
 	err := errors.New("the client is passive, or the server has no quorum queues for delays")
 	if !c.config.Passive && c.server.Kind() == topology.Quorum {
-		if err = c.declarer.Declare(ctx, c.publish, safe.For(q.plan(), c.server)); err == nil {
+		if err = c.declarer.declare(ctx, c.publish, safe.For(q.plan(), c.server)); err == nil {
 			return safe
 		}
 	}
@@ -124,7 +124,7 @@ func (c *Consumer) declareAgain(t *task) {
 	needed, err := topology.For(c.client.server, c.client.config.Namespace, c.kind, []topology.Queue{c.queue.plan()})
 	if err == nil {
 		needed.Add(c.delays.For(c.queue.plan(), c.client.server))
-		err = c.client.declarer.On(c.life, t.sub.Conn, needed)
+		err = c.client.declarer.on(c.life, t.sub.Conn, needed)
 	}
 	if err != nil && !c.stopping() {
 		c.client.config.Logger.Error("cannot declare the topology again", "queue", c.queue.Name, "error", err)

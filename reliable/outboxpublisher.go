@@ -19,7 +19,7 @@ import (
 type OutboxPublisher struct {
 	client *Client
 	sender *sender.Sender
-	routes []Route // declared before the first message
+	routes *[]Route // declared before the first message; a pointer, so that the struct stays comparable
 
 	declaring sync.Mutex
 	declared  bool
@@ -41,21 +41,21 @@ func NewOutboxPublisher(c *Client, routes ...Route) (*OutboxPublisher, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &OutboxPublisher{client: c, sender: l, routes: routes}, nil
+	return &OutboxPublisher{client: c, sender: l, routes: &routes}, nil
 }
 
 // declare declares what the routes need, once. After an error, the next message tries again.
 func (p *OutboxPublisher) declare(ctx context.Context) error {
 	p.declaring.Lock()
 	defer p.declaring.Unlock()
-	if p.declared || len(p.routes) == 0 {
+	if p.declared || len(*p.routes) == 0 {
 		return nil
 	}
 	var t topology.Topology
-	for _, r := range p.routes {
+	for _, r := range *p.routes {
 		t.Add(r.topology(p.client))
 	}
-	if err := p.client.declarer.Declare(ctx, p.client.publish, t); err != nil {
+	if err := p.client.declarer.declare(ctx, p.client.publish, t); err != nil {
 		return err
 	}
 	p.declared = true

@@ -28,7 +28,7 @@ func (c *Consumer) attempt(t *task) error {
 // try calls the handler, within the rate limit and the timeout.
 func (c *Consumer) try(ctx context.Context, d *Delivery) error {
 	if c.config.rate != nil {
-		if err := c.config.rate.Wait(c.work); err != nil {
+		if err := c.config.rate.wait(c.work); err != nil {
 			return ErrDraining
 		}
 	}
@@ -173,8 +173,8 @@ func (c *Consumer) settle(t *task, next decision) {
 
 // countFailure pauses the consumer if too many consecutive attempts have failed.
 func (c *Consumer) countFailure(log *slog.Logger, err error) {
-	if b := c.config.breaker; b != nil && b.Failed() {
-		c.beginPause(log, err, b.Pause)
+	if b := c.config.breaker; b != nil && b.failed() {
+		c.beginPause(log, err, b.pause)
 	}
 }
 

@@ -86,7 +86,7 @@ func NewPublisher[T any](ctx context.Context, c *Client, to Route, options ...Pu
 	if err := to.validate(c.queues, c.server); err != nil {
 		return nil, err
 	}
-	if err := c.declarer.Declare(ctx, c.publish, to.topology(c)); err != nil {
+	if err := c.declarer.declare(ctx, c.publish, to.topology(c)); err != nil {
 		return nil, err
 	}
 	var err error

@@ -132,7 +132,7 @@ func (v *redrive) look(ctx context.Context, h *held) (bool, error) {
 			if v.options.DryRun {
 				return true, nil
 			}
-			return true, h.from.Ack()
+			return true, h.ack()
 		}
 	}
 	out := &returning{held: h, id: h.ID}
@@ -169,7 +169,7 @@ func (v *redrive) finish(ctx context.Context) { v.send(ctx) }
 
 // send publishes the open dead letters, and removes those from their queue that another has stored.
 func (v *redrive) send(ctx context.Context) {
-	for len(v.open) > 0 && ctx.Err() == nil && v.target.stopped == nil && !v.open[0].from.Lost() {
+	for len(v.open) > 0 && ctx.Err() == nil && v.target.stopped == nil && !v.open[0].lost() {
 		batch := v.open
 		copies := make([]mover.Copy, len(batch))
 		for i, out := range batch {
@@ -195,7 +195,7 @@ func (v *redrive) conclude(out *returning, err error) {
 		}
 	}
 	if err == nil {
-		err = out.from.Ack()
+		err = out.ack()
 	}
 	if err != nil {
 		v.report.failed(out.id, err)
@@ -282,7 +282,7 @@ func (p *purge) look(_ context.Context, h *held) (bool, error) {
 	}
 	p.report.Matched++
 	if !p.options.DryRun {
-		if err := h.from.Ack(); err != nil {
+		if err := h.ack(); err != nil {
 			return false, err
 		}
 	}

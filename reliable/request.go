@@ -10,8 +10,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/warrenmq/warren/reliable/internal/ending"
 	"github.com/warrenmq/warren/reliable/internal/headers"
-	"github.com/warrenmq/warren/reliable/internal/replies"
 	"github.com/warrenmq/warren/reliable/internal/sender"
 )
 
@@ -33,7 +33,7 @@ type Requester[Req, Resp any] struct {
 	client *Client
 	route  Route
 	kind   string
-	inbox  *replies.Inbox
+	inbox  *inbox
 }
 
 // NewRequester declares the exchange or queue that the route needs, and returns a requester. ctx only
@@ -42,10 +42,10 @@ func NewRequester[Req, Resp any](ctx context.Context, c *Client, to Route) (*Req
 	if err := to.validate(c.queues, c.server); err != nil {
 		return nil, err
 	}
-	if err := c.declarer.Declare(ctx, c.publish, to.topology(c)); err != nil {
+	if err := c.declarer.declare(ctx, c.publish, to.topology(c)); err != nil {
 		return nil, err
 	}
-	return &Requester[Req, Resp]{c, to, reflect.TypeFor[Req]().Name(), replies.New(c.declarer.Renewed(c.publish))}, nil
+	return &Requester[Req, Resp]{c, to, reflect.TypeFor[Req]().Name(), &inbox{connect: c.declarer.renewed(c.publish), opening: ending.NewGate()}}, nil
 }
 
 // Request sends v and waits for the answer until ctx ends. If ctx has a deadline, the request expires
@@ -58,16 +58,16 @@ func (r *Requester[Req, Resp]) Request(ctx context.Context, v Req, options ...Pu
 	if err != nil {
 		return answer, err
 	}
-	in, err := r.inbox.Open(ctx)
+	in, err := r.inbox.open(ctx)
 	if err != nil {
 		return answer, fmt.Errorf("reliable: request: %w", err)
 	}
-	if in.Blocked() {
+	if in.conn.Blocked() {
 		return answer, failure(m, ErrBlocked, false, nil)
 	}
 	id := m.Publishing.CorrelationId
-	defer in.Forget(id)
-	came, err := in.Send(ctx, m.Exchange, m.Key, m.Publishing)
+	defer in.forget(id)
+	came, err := in.send(ctx, m.Exchange, m.Key, m.Publishing)
 	if err == nil {
 		select {
 		case d := <-came:
@@ -82,8 +82,8 @@ func (r *Requester[Req, Resp]) Request(ctx context.Context, v Req, options ...Pu
 	return answer, fmt.Errorf("reliable: request %s: %w: %w", id, ErrNoAnswer, err)
 }
 
-func (r *Requester[Req, Resp]) read(m *sender.Message, d *replies.Reply) (answer Resp, err error) {
-	if d.Returned {
+func (r *Requester[Req, Resp]) read(m *sender.Message, d *reply) (answer Resp, err error) {
+	if d.returned {
 		return answer, failure(m, ErrUnroutable, true, nil)
 	}
 	if text, failed := d.Headers[answerErrorHeader].(string); failed {
@@ -110,7 +110,7 @@ func (r *Requester[Req, Resp]) message(ctx context.Context, v Req, options []Pub
 	if o.message.MessageId == "" {
 		o.message.MessageId = r.client.ids.New(now)
 	}
-	o.message.CorrelationId, o.message.ReplyTo = r.client.ids.New(now), replies.To
+	o.message.CorrelationId, o.message.ReplyTo = r.client.ids.New(now), directReplyTo
 	if deadline, ok := ctx.Deadline(); ok {
 		o.message.Expiration = strconv.FormatInt(max(time.Until(deadline).Milliseconds(), 1), 10)
 	}

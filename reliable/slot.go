@@ -107,7 +107,7 @@ func (s *slot) conclude(err error) {
 	}
 	if err == nil {
 		if c.config.breaker != nil {
-			c.config.breaker.Succeeded()
+			c.config.breaker.succeeded()
 		}
 		s.task.ack()
 		c.settled(&s.task, OutcomeDone)

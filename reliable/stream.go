@@ -139,11 +139,11 @@ func (c *Client) prepareToRead(ctx context.Context, from Stream, config *streamr
 	if err := from.validate(); err != nil {
 		return err
 	}
-	if err := c.declarer.Declare(ctx, c.publish, from.topology()); err != nil {
+	if err := c.declarer.declare(ctx, c.publish, from.topology()); err != nil {
 		return err
 	}
 	l, _, err := c.consumeLink(ctx)
-	config.Connect = c.declarer.Renewed(l)
+	config.Connect = c.declarer.renewed(l)
 	return err
 }
 

@@ -15,15 +15,15 @@ var errPaused = errors.New("the consumer pauses")
 
 // subscribe declares the queue, opens a channel on conn and starts to consume.
 func (c *Consumer) subscribe(ctx context.Context, conn *link.Conn) (*subscription.Subscription, error) {
-	if err := c.client.declarer.Renew(ctx, c.link, conn); err != nil {
+	if err := c.client.declarer.renew(ctx, c.link, conn); err != nil {
 		return nil, err
 	}
 	own := c.queue.plan().Topology(c.client.networkOf(c.kind), c.client.server)
-	if err := c.client.declarer.On(ctx, conn, own); err != nil {
+	if err := c.client.declarer.on(ctx, conn, own); err != nil {
 		return nil, err
 	}
 	// A deleted queue has lost these bindings, too. If more is missing, the first retry restores it.
-	_ = c.client.declarer.On(ctx, conn, c.queue.plan().Delays(c.delays, c.client.server))
+	_ = c.client.declarer.on(ctx, conn, c.queue.plan().Delays(c.delays, c.client.server))
 	return subscription.Open(ctx, conn, subscription.Config{
 		Queue: c.queue.Name, Prefetch: c.config.prefetch, Exclusive: c.config.exclusive, Unsettled: &c.open,
 	})

@@ -176,7 +176,7 @@ func topologyOf(p topology.Topology) (t Topology) {
 // exists with other arguments, the error wraps the server's *amqp.Error. With Config.Passive,
 // Declare only checks that exchanges and queues exist.
 func (c *Client) Declare(ctx context.Context, t Topology) error {
-	return c.declarer.Declare(ctx, c.publish, t.plan())
+	return c.declarer.declare(ctx, c.publish, t.plan())
 }
 
 // Topology returns everything that the client declares for the given queues, including what their

@@ -9,6 +9,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/warrenmq/warren/internal/client/amqpconv"
 	values "github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/reliable"
 )
@@ -56,37 +57,9 @@ func (m *Message) describe(raw []byte) {
 	if p.Flags&values.FlagTimestamp != 0 {
 		m.Published = time.Unix(int64(p.Timestamp), 0)
 	}
-	m.Headers = table(p.Headers)
-}
-
-// table converts a field table to the type of the official client.
-func table(t values.Table) amqp.Table {
-	if t == nil {
-		return nil
+	if p.Headers != nil {
+		m.Headers = amqpconv.ClientTable(p.Headers)
 	}
-	out := make(amqp.Table, len(t))
-	for _, f := range t {
-		out[f.Key] = value(f.Value)
-	}
-	return out
-}
-
-func value(v any) any {
-	switch v := v.(type) {
-	case values.Table:
-		return table(v)
-	case values.Array:
-		list := make([]any, len(v))
-		for i := range v {
-			list[i] = value(v[i])
-		}
-		return list
-	case values.Timestamp:
-		return time.Unix(int64(v), 0)
-	case values.Decimal:
-		return amqp.Decimal{Scale: v.Scale, Value: int32(v.Value)}
-	}
-	return v
 }
 
 // internal reports whether package reliable has published the message by itself: a copy for a

@@ -9,7 +9,6 @@ import (
 
 	"github.com/warrenmq/warren/reliable/internal/ending"
 	"github.com/warrenmq/warren/reliable/internal/link"
-	"github.com/warrenmq/warren/reliable/internal/settle"
 )
 
 // Subscription is a consumer's channel on one connection, from basic.consume until the channel is
@@ -19,7 +18,7 @@ type Subscription struct {
 	Deliveries <-chan amqp.Delivery
 
 	ch      *amqp.Channel
-	settler *settle.Settler
+	settler *settler
 
 	over      chan struct{} // closed when the channel is lost or closed
 	finished  chan struct{} // closed by End
@@ -62,7 +61,7 @@ func Open(ctx context.Context, conn *link.Conn, c Config) (*Subscription, error)
 	if err != nil {
 		return nil, err
 	}
-	go s.settler.Run(s.over)
+	go s.settler.run(s.over)
 	return s, nil
 }
 
@@ -82,24 +81,24 @@ func (s *Subscription) Unsettled() int64 { return s.open.Load() }
 
 // Ack acknowledges a delivery. The acknowledgement is sent soon, together with others.
 func (s *Subscription) Ack(tag uint64) {
-	s.settler.Ack(tag)
+	s.settler.ack(tag)
 	s.Leave()
 }
 
 // Reject returns a delivery to its queue, or makes it a dead letter.
 func (s *Subscription) Reject(tag uint64, requeue bool) {
-	s.settler.Reject(tag, requeue)
+	s.settler.reject(tag, requeue)
 	s.Leave()
 }
 
 // Fail returns a delivery to its queue, which counts a failed delivery.
 func (s *Subscription) Fail(tag uint64) {
-	s.settler.Fail(tag)
+	s.settler.fail(tag)
 	s.Leave()
 }
 
 // Flush sends the acknowledgements that have gathered.
-func (s *Subscription) Flush() { s.settler.Flush() }
+func (s *Subscription) Flush() { s.settler.flush() }
 
 // consume starts the deliveries.
 func (s *Subscription) consume(c Config) (err error) {
@@ -108,7 +107,7 @@ func (s *Subscription) consume(c Config) (err error) {
 	}
 	closes := s.ch.NotifyClose(make(chan *amqp.Error, 1))
 	cancels := s.ch.NotifyCancel(make(chan string, 1))
-	s.settler = settle.New(s.Conn, s.ch)
+	s.settler = newSettler(s.Conn, s.ch)
 	s.Deliveries, err = s.ch.ConsumeWithContext(context.Background(), c.Queue, consumerTag, false, c.Exclusive, false, false, c.Arguments)
 	if err != nil {
 		if s.ch.IsClosed() {
@@ -182,7 +181,7 @@ func (s *Subscription) Close() {
 	ctx, stop := context.WithTimeout(context.Background(), ending.Goodbye)
 	defer stop()
 	_ = ending.Await(ctx, func() error { // it ends with its connection at the latest
-		s.settler.Flush()
+		s.settler.flush()
 		return s.ch.Close()
 	}, nil)
 }

@@ -1,4 +1,4 @@
-package declare
+package reliable
 
 import (
 	"context"
@@ -12,12 +12,10 @@ import (
 	"github.com/warrenmq/warren/reliable/internal/topology"
 )
 
-// ConnectFunc waits for a connection of l newer than epoch.
-type ConnectFunc func(ctx context.Context, l *link.Link, epoch uint64) (*link.Conn, error)
-
-// Declarer declares what a client needs, and remembers it.
-type Declarer struct {
-	connect ConnectFunc
+// declarer declares what a client needs, and again after each reconnect. Whoever uses a new connection
+// first waits until everything is declared on it. Declarations never overlap, so that one that was made
+// later wins. Any goroutine may call the methods.
+type declarer struct {
 	passive bool // only check that exchanges and queues exist
 	log     *slog.Logger
 
@@ -26,33 +24,28 @@ type Declarer struct {
 	renewals map[*link.Link]uint64
 }
 
-// New returns a Declarer. With passive it declares nothing, and only checks what exists.
-func New(connect ConnectFunc, passive bool, log *slog.Logger) *Declarer {
-	return &Declarer{connect: connect, passive: passive, log: log, gate: ending.NewGate(), renewals: map[*link.Link]uint64{}}
-}
-
-// Declare declares t on a connection of l, and again after each reconnect.
-func (d *Declarer) Declare(ctx context.Context, l *link.Link, t topology.Topology) error {
+// declare declares t on a connection of l, and again after each reconnect.
+func (d *declarer) declare(ctx context.Context, l *link.Link, t topology.Topology) error {
 	if err := d.gate.Enter(ctx); err != nil {
 		return fmt.Errorf("reliable: declare: %w", err)
 	}
 	defer d.gate.Leave()
 	err := link.Persist(ctx, 0, func(ctx context.Context, epoch uint64) (*link.Conn, error) {
-		conn, err := d.connect(ctx, l, epoch)
+		conn, err := connection(ctx, l, epoch)
 		if err != nil {
 			return nil, fmt.Errorf("reliable: declare: %w", err)
 		}
 		return conn, nil
-	}, func(conn *link.Conn) error { return d.On(ctx, conn, t) })
+	}, func(conn *link.Conn) error { return d.on(ctx, conn, t) })
 	if err == nil {
 		d.declared.Add(t)
 	}
 	return err
 }
 
-// Renew declares everything again that was declared before, once for each connection. It only logs
+// renew declares everything again that was declared before, once for each connection. It only logs
 // what the server refuses: messages that need it will fail and show the problem.
-func (d *Declarer) Renew(ctx context.Context, l *link.Link, conn *link.Conn) error {
+func (d *declarer) renew(ctx context.Context, l *link.Link, conn *link.Conn) error {
 	if err := d.gate.Enter(ctx); err != nil {
 		return err
 	}
@@ -60,7 +53,7 @@ func (d *Declarer) Renew(ctx context.Context, l *link.Link, conn *link.Conn) err
 	if conn.Epoch == 1 || d.renewals[l] >= conn.Epoch {
 		return nil
 	}
-	err := d.On(ctx, conn, d.declared)
+	err := d.on(ctx, conn, d.declared)
 	switch {
 	case err == nil:
 	case link.Refused(err):
@@ -72,20 +65,20 @@ func (d *Declarer) Renew(ctx context.Context, l *link.Link, conn *link.Conn) err
 	return nil
 }
 
-// Renewed returns a function that waits for a connection of l newer than epoch, on which everything is
+// renewed returns a function that waits for a connection of l newer than epoch, on which everything is
 // declared.
-func (d *Declarer) Renewed(l *link.Link) func(ctx context.Context, epoch uint64) (*link.Conn, error) {
+func (d *declarer) renewed(l *link.Link) func(ctx context.Context, epoch uint64) (*link.Conn, error) {
 	return func(ctx context.Context, epoch uint64) (*link.Conn, error) {
-		conn, err := d.connect(ctx, l, epoch)
+		conn, err := connection(ctx, l, epoch)
 		if err == nil {
-			err = d.Renew(ctx, l, conn)
+			err = d.renew(ctx, l, conn)
 		}
 		return conn, err
 	}
 }
 
-// On declares t on a new channel of conn. It does not remember t.
-func (d *Declarer) On(ctx context.Context, conn *link.Conn, t topology.Topology) error {
+// on declares t on a new channel of conn. It does not remember t.
+func (d *declarer) on(ctx context.Context, conn *link.Conn, t topology.Topology) error {
 	err := ending.Await(ctx, func() error {
 		ch, err := conn.Channel()
 		if err != nil {

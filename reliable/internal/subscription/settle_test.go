@@ -1,4 +1,4 @@
-package settle
+package subscription
 
 import (
 	"math/rand/v2"
@@ -8,7 +8,7 @@ import (
 // The settler's base is the lowest tag that is not settled, whatever the order.
 func TestSettlerCounts(t *testing.T) {
 	for range 200 {
-		s := New(nil, nil)
+		s := newSettler(nil, nil)
 		const tags = 60
 		open := map[uint64]bool{}
 		for tag := uint64(1); tag <= tags; tag++ {

@@ -1,4 +1,4 @@
-package settle
+package subscription
 
 import (
 	"slices"
@@ -9,10 +9,14 @@ import (
 	"github.com/warrenmq/warren/reliable/internal/link"
 )
 
-// Settler sends the acknowledgements of one channel. Handlers finish in any order and in many
-// goroutines. Each time the Settler sends, it uses one basic.ack with multiple for all deliveries
+// settler sends the acknowledgements of one channel. Handlers finish in any order and in many
+// goroutines. Each time the settler sends, it uses one basic.ack with multiple for all deliveries
 // below the lowest open one, and single ones for those above it.
-type Settler struct {
+//
+// A multiple acknowledgement never covers a delivery that is still open, or one that was rejected and
+// whose reject is not written yet. So a reject is written first and then counted as settled. Each tag
+// is settled at most once. ack does not allocate once its lists have grown, and never waits for the socket.
+type settler struct {
 	conn *link.Conn
 	ch   *amqp.Channel
 	wake chan struct{} // capacity 1
@@ -22,21 +26,19 @@ type Settler struct {
 	settled []span   // settled tags above base: disjoint, ascending, not adjacent
 	acks    []uint64 // to be sent
 
-	sending sync.Mutex // held by Flush, to keep acknowledgements in order
+	sending sync.Mutex // held by flush, to keep acknowledgements in order
 	batch   []uint64
+}
+
+func newSettler(conn *link.Conn, ch *amqp.Channel) *settler {
+	return &settler{conn: conn, ch: ch, wake: make(chan struct{}, 1), base: 1}
 }
 
 // span is a range of tags, from first to last.
 type span struct{ first, last uint64 }
 
-// New returns a Settler for a channel on conn. The channel's deliveries have the tags 1, 2, and so
-// on. Acknowledgements are only sent while Run is running.
-func New(conn *link.Conn, ch *amqp.Channel) *Settler {
-	return &Settler{conn: conn, ch: ch, wake: make(chan struct{}, 1), base: 1}
-}
-
-// Ack acknowledges a delivery. The acknowledgement is sent soon, together with others.
-func (s *Settler) Ack(tag uint64) {
+// ack acknowledges a delivery. The acknowledgement is sent soon, together with others.
+func (s *settler) ack(tag uint64) {
 	s.mu.Lock()
 	s.count(tag)
 	s.acks = append(s.acks, tag)
@@ -50,17 +52,17 @@ func (s *Settler) Ack(tag uint64) {
 	}
 }
 
-// Reject refuses a delivery. With requeue it returns to its queue, otherwise it becomes a dead
+// reject refuses a delivery. With requeue it returns to its queue, otherwise it becomes a dead
 // letter. If the reject cannot be written, the channel is lost, and the delivery returns to its
 // queue anyway.
-func (s *Settler) Reject(tag uint64, requeue bool) {
+func (s *settler) reject(tag uint64, requeue bool) {
 	s.refused(tag, s.ch.Nack(tag, false, requeue))
 }
 
-// Fail returns a delivery to its queue by basic.reject, so that the queue counts a failed delivery.
-func (s *Settler) Fail(tag uint64) { s.refused(tag, s.ch.Reject(tag, true)) }
+// fail returns a delivery to its queue by basic.reject, so that the queue counts a failed delivery.
+func (s *settler) fail(tag uint64) { s.refused(tag, s.ch.Reject(tag, true)) }
 
-func (s *Settler) refused(tag uint64, err error) {
+func (s *settler) refused(tag uint64, err error) {
 	if err != nil {
 		return
 	}
@@ -70,7 +72,7 @@ func (s *Settler) refused(tag uint64, err error) {
 }
 
 // count marks a tag as settled.
-func (s *Settler) count(tag uint64) {
+func (s *settler) count(tag uint64) {
 	if tag == s.base {
 		s.base++
 		if len(s.settled) > 0 && s.settled[0].first == s.base {
@@ -98,21 +100,21 @@ func (s *Settler) count(tag uint64) {
 	}
 }
 
-// Run sends acknowledgements until over is closed.
-func (s *Settler) Run(over <-chan struct{}) {
+// run sends acknowledgements until over is closed.
+func (s *settler) run(over <-chan struct{}) {
 	for {
 		select {
 		case <-s.wake:
-			s.Flush()
+			s.flush()
 		case <-over:
 			return
 		}
 	}
 }
 
-// Flush sends the acknowledgements that have gathered. It ignores errors, because they mean that
+// flush sends the acknowledgements that have gathered. It ignores errors, because they mean that
 // the channel is lost, with all its deliveries.
-func (s *Settler) Flush() {
+func (s *settler) flush() {
 	s.sending.Lock()
 	defer s.sending.Unlock()
 	s.mu.Lock()

@@ -1,4 +1,4 @@
-package browse
+package reliable
 
 import (
 	"cmp"
@@ -10,38 +10,25 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/warrenmq/warren/internal/core/deadletter"
 	"github.com/warrenmq/warren/reliable/internal/ending"
+	"github.com/warrenmq/warren/reliable/internal/letter"
 	"github.com/warrenmq/warren/reliable/internal/link"
 )
 
-// Visitor looks at messages. Finish is called once after the last call of Look, even after an
-// error. The walk ends if Look returns an error, or more is false.
-type Visitor interface {
-	Look(ctx context.Context, m *Message) (more bool, err error)
-	Finish(ctx context.Context)
-}
-
-// Message is a message that was taken from its queue and has not been given back yet. Do not use it
-// after Finish.
-type Message struct {
-	Delivery *amqp.Delivery
-	walk     *walk
-}
-
-// Ack removes the message from its queue.
-func (m *Message) Ack() error {
-	tag := m.Delivery.DeliveryTag
-	if err := m.walk.ch.Ack(tag, false); err != nil {
+// ack removes the message from its queue. Do not call it after the visitor's finish.
+func (h *held) ack() error {
+	if err := h.walk.ch.Ack(h.tag, false); err != nil {
 		return err
 	}
-	if delete(m.walk.open, tag); tag > m.walk.before {
-		m.walk.held--
+	if delete(h.walk.open, h.tag); h.tag > h.walk.before {
+		h.walk.held--
 	}
 	return nil
 }
 
-// Lost reports whether the message is back in its queue, because the channel has ended.
-func (m *Message) Lost() bool { return m.walk.ch.IsClosed() }
+// lost reports whether the message is back in its queue, because the channel has ended.
+func (h *held) lost() bool { return h.walk.ch.IsClosed() }
 
 // openTags are the delivery tags of messages that are taken and not settled.
 type openTags map[uint64]bool
@@ -56,43 +43,43 @@ func (o openTags) last(most uint64) (last uint64) {
 	return last
 }
 
-// Options say what the caller knows about the server and the queue.
-type Options struct {
-	Settle        time.Duration // how long to wait before the channel is closed
-	ExactCount    bool          // the queue reports no fewer messages than it has
-	NotAutoDelete bool          // the queue is certain to outlast its last consumer
-}
-
-// Queue takes the messages that are in a queue now, shows them to v one after the other, and
+// browse takes the messages that are in the queue now, shows them to v one after the other, and
 // finally gives back those that v has not acknowledged. All messages stay taken until then, so none
 // is delivered twice. If it returns nil, the server has got all acknowledgements.
-func Queue(ctx context.Context, conn *link.Conn, queue string, o Options, v Visitor) (err error) {
-	ch, q, err := open(ctx, conn, queue)
+//
+// AMQP has no other way to look at a queue. What must hold: a consumer has at most scanBatch messages
+// at a time. A walk ends even if others keep publishing. Messages are given back in their order, if
+// the server allows that. A queue that deletes itself after its last consumer gets none. Everything,
+// also held.ack, runs in the caller's goroutine.
+func (d *DeadLetters) browse(ctx context.Context, conn *link.Conn, v visitor) (err error) {
+	server := d.client.server
+	ch, q, err := openBrowsing(ctx, conn, d.queue)
 	if err != nil {
 		return err
 	}
-	w := &walk{queue: queue, ch: ch, expected: q.Messages, most: q.Messages + scanSlack, visitor: v, open: openTags{}}
+	w := &walk{queue: d.queue, ch: ch, expected: q.Messages, most: q.Messages + scanSlack, visitor: v, open: openTags{},
+		seen: map[deadletter.Identity]bool{}, toTheEnd: d.toTheEnd, pastReturned: server.ReturnsBehindReturned()}
 	defer func() {
-		time.Sleep(o.Settle)
+		time.Sleep(server.SettleTime())
 		if ch.IsClosed() {
 			err = cmp.Or(err, error(amqp.ErrClosed))
 		}
 		err = cmp.Or(err, bounded(ctx, ch.Close))
 	}()
-	if o.ExactCount {
+	if server.CountsExactly() {
 		w.most = q.Messages
 	}
 	giveBack, take := w.giveBack, w.consume
-	if w.most == 0 || !o.NotAutoDelete && !outlastsConsumers(ctx, conn, queue) {
+	if w.most == 0 || !d.ours && !outlastsConsumers(ctx, conn, d.queue) {
 		giveBack, take = w.giveBackPolled, w.poll
 	}
 	defer func() {
 		back := w.expected - w.taken + len(w.open)
-		if giveBack(ctx); o.Settle > 0 {
+		if giveBack(ctx); server.SettleTime() > 0 {
 			w.awaitReady(ctx, back)
 		}
 	}()
-	defer v.Finish(ctx)
+	defer v.finish(ctx)
 	return take(ctx)
 }
 
@@ -126,8 +113,8 @@ func (w *walk) consume(ctx context.Context) error {
 	}
 }
 
-// open opens a channel for looking at the queue.
-func open(ctx context.Context, conn *link.Conn, queue string) (ch *amqp.Channel, q amqp.Queue, err error) {
+// openBrowsing opens a channel for looking at the queue.
+func openBrowsing(ctx context.Context, conn *link.Conn, queue string) (ch *amqp.Channel, q amqp.Queue, err error) {
 	err = ending.Await(ctx, func() (err error) {
 		if ch, err = conn.Channel(); err != nil {
 			return err
@@ -180,12 +167,16 @@ type walk struct {
 	expected int // number of messages that the queue reported
 	most     int // how many to look at
 	taken    int
-	visitor  Visitor
+	visitor  visitor
 	open     openTags
 	newest   uint64   // the latest delivery tag
 	before   uint64   // the latest delivery tag before the current consumer
 	held     int      // how many open messages the current consumer has
 	ends     []uint64 // the last delivery tag of each consumer
+	seen     map[deadletter.Identity]bool
+	// When the visitor has enough, the walk may have to go on to keep the queue's order: to the end, or
+	// past the messages that have been given back before.
+	enough, toTheEnd, pastReturned bool
 }
 
 const (
@@ -271,12 +262,22 @@ func (w *walk) left(ctx context.Context) (messages int, err error) {
 	return q.Messages, nil
 }
 
-// look shows a message to the visitor.
+// look shows a message to the visitor, as a dead letter.
 func (w *walk) look(ctx context.Context, raw *amqp.Delivery) (more bool, err error) {
 	w.open[raw.DeliveryTag] = true
 	w.newest = raw.DeliveryTag
 	w.taken++
 	w.held++
-	more, err = w.visitor.Look(ctx, &Message{raw, w})
-	return more && w.taken < w.most, err
+	if !w.enough {
+		l, odd := letter.Read(w.queue, raw)
+		h := &held{DeadLetter: deadLetterOf(&l), odd: odd, walk: w, tag: raw.DeliveryTag}
+		if same, ok := l.Identity(); ok {
+			h.same, h.Duplicate = same, w.seen[same]
+			w.seen[same] = true
+		}
+		more, err = w.visitor.look(ctx, h)
+		w.enough = !more
+	}
+	_, returned := raw.Headers["x-acquired-count"]
+	return (more || w.toTheEnd || w.pastReturned && returned) && w.taken < w.most, err
 }
