@@ -51,8 +51,7 @@ func (s Setting) Default() string {
 }
 
 func setting(key, arg, usage string) Setting {
-	name := strings.TrimPrefix(key, "limits.")
-	name = strings.NewReplacer(".", "_").Replace(name)
+	name := strings.ReplaceAll(strings.TrimPrefix(key, "limits."), ".", "_")
 	return Setting{
 		Key: key, Flag: strings.ReplaceAll(name, "_", "-"), Env: envPrefix + strings.ToUpper(name),
 		Arg: arg, Usage: usage,

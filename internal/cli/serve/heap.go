@@ -83,6 +83,15 @@ func tendHeap(ctx context.Context, limitBytes *atomic.Int64) {
 	}
 }
 
+// returnStartMemory returns what only the start has needed: the garbage from building all commands and
+// from opening, and pages of the program. A large heap would delay the start, so tendHeap returns that.
+func returnStartMemory() {
+	if _, allocBytes := heapNow(); allocBytes <= returnBytes {
+		debug.FreeOSMemory()
+	}
+	unmapProgram()
+}
+
 // heapNow returns how much memory was in use at the last collection, and how much has
 // been allocated since the start.
 func heapNow() (liveBytes, allocBytes uint64) {

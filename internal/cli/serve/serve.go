@@ -75,7 +75,6 @@ broker has the user guest with the password guest, who can only log in from this
 			if print {
 				return c.Print(cmd.OutOrStdout())
 			}
-			unmapProgram()
 			return serve(cmd.Context(), c, prepare, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
@@ -167,6 +166,7 @@ func serve(ctx context.Context, c *config.Config, prepare func(*slog.Logger), st
 	}
 	a := &app{c: c, logger: logger, serve: func(ctx context.Context, open *listeners, ready func()) error {
 		if c.Cluster.On() {
+			returnStartMemory()
 			return serveCluster(ctx, c, open, p, logger, stdout, ready)
 		}
 		return serveAlone(ctx, c, open, p, logger, stdout, ready)
@@ -186,6 +186,7 @@ func serveAlone(ctx context.Context, c *config.Config, open *listeners, p *proce
 		open.close()
 		return openError(c.Data, err)
 	}
+	returnStartMemory()
 	manager := findSupervisor(logger)
 	defer manager.close()
 	var reload func() error

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -28,7 +29,10 @@ type file struct {
 }
 
 // New returns the handler for / and for /ui/, where the page's files are.
-func New() http.Handler {
+// It reads them at the first request, because many brokers never get one.
+func New() http.Handler { return handler(sync.OnceValue(load)) }
+
+func load() map[string]file {
 	served := make(map[string]file)
 	err := fs.WalkDir(files, "static", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -48,10 +52,10 @@ func New() http.Handler {
 	index := served["/ui/index.html"] // with relative links, it also works below a path prefix
 	index.content = bytes.ReplaceAll(index.content, []byte(`"/ui/`), []byte(`"ui/`))
 	served["/"] = index
-	return handler(served)
+	return served
 }
 
-type handler map[string]file
+type handler func() map[string]file
 
 func contentTypeOf(name string) string {
 	switch path.Ext(name) {
@@ -67,7 +71,7 @@ func contentTypeOf(name string) string {
 
 // ServeHTTP implements http.Handler.
 func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	f, ok := h[r.URL.Path]
+	f, ok := h()[r.URL.Path]
 	if !ok {
 		http.NotFound(w, r)
 		return

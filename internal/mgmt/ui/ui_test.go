@@ -41,7 +41,7 @@ func TestServe(t *testing.T) {
 
 // TestEverythingIsServed: each file that another one names is there, and none comes from elsewhere.
 func TestEverythingIsServed(t *testing.T) {
-	served := New().(handler)
+	served := load()
 	imports := regexp.MustCompile(`(?m)^(?:import .*|}) from '([^']+)';$`)
 	named := regexp.MustCompile(`(?:src|href)(?:=|: )["']([^"'#]+)["']`)
 	for name, f := range served {

@@ -4,6 +4,7 @@ package version
 import (
 	"runtime/debug"
 	"strings"
+	"sync"
 )
 
 // Development is the version of a build without a module version.
@@ -36,10 +37,13 @@ func Of(info *debug.BuildInfo) string {
 }
 
 // Number returns the version of this module in the running program.
-func Number() string {
+func Number() string { return running() }
+
+// running parses the build information only once, because the default of every setting asks for it.
+var running = sync.OnceValue(func() string {
 	info, _ := debug.ReadBuildInfo() // nil for a program without build information
 	return Of(info)
-}
+})
 
 // Commit returns the commit that the running program was built from, with "+changes" if
 // its checkout was modified. It is empty if the go command does not record it: in go run,
