@@ -35,11 +35,13 @@ func backendTLSSettings(table string, field func(*Config) *broker.AuthTLS) []Set
 	}
 }
 
-func wholeSetting(key, usage string, low, high int64, field func(*Config) *int) Setting {
+func wholeSetting[T int | uint16 | uint32](key, usage string, low, high int64, field func(*Config) *T) Setting {
 	s := setting(key, "N", usage)
 	s.set = func(c *Config, values []string) error {
 		n, err := parseInt(values[0], low, high)
-		*field(c) = int(n)
+		if err == nil {
+			*field(c) = T(n)
+		}
 		return err
 	}
 	s.get = func(c *Config) any { return int64(*field(c)) }

@@ -37,9 +37,6 @@ func clusterSettings() []Setting {
 		return err
 	}
 	nodes.get = func(c *Config) any {
-		if !c.Cluster.On() {
-			return nil
-		}
 		all := []string{}
 		for _, name := range slices.Sorted(maps.Keys(c.Cluster.Nodes)) {
 			all = append(all, name+"="+c.Cluster.Nodes[name])
@@ -47,39 +44,21 @@ func clusterSettings() []Setting {
 		return all
 	}
 	text := func(key, arg, usage string, field func(*Config) *string) Setting {
-		s := textSetting("cluster."+key, arg, usage, field)
-		s.get = func(c *Config) any {
-			if *field(c) == "" {
-				return nil
-			}
-			return *field(c)
-		}
-		return s
+		return unlessEmpty(textSetting("cluster."+key, arg, usage, field))
 	}
 	heartbeat := span("cluster.heartbeat_interval", "time between two heartbeats of the leader, 100ms if not set, and the same on all nodes; if 10 to 20 of them are missing, the others elect a new leader",
 		10*time.Millisecond, 10*time.Second, func(c *Config) *time.Duration { return &c.Cluster.Heartbeat })
-	heartbeat.get = func(c *Config) any {
-		if !c.Cluster.On() {
-			return nil
-		}
-		return c.Cluster.Heartbeat.String()
-	}
 	rate := amount("cluster.snapshot_rate", "how many bytes per second the leader sends to nodes that need a copy of all data, 64MiB if not set", 1<<20, 1<<40,
 		func(c *Config) *int64 { return &c.Cluster.SnapshotRate })
-	rate.get = func(c *Config) any {
-		if !c.Cluster.On() {
-			return nil
-		}
-		return formatBytes(c.Cluster.SnapshotRate)
-	}
+	on := func(c *Config) bool { return c.Cluster.On() }
 	return []Setting{
-		nodes,
+		printedIf(on, nodes),
 		text("node", "NAME", "which of the cluster's nodes this one is",
 			func(c *Config) *string { return &c.Cluster.Node }),
 		text("listen", "HOST:PORT", "where this node listens for the others, if not at its address in the list",
 			func(c *Config) *string { return &c.Cluster.Listen }),
-		heartbeat,
-		rate,
+		printedIf(on, heartbeat),
+		printedIf(on, rate),
 		text("cert", "FILE", "the certificate (PEM) that this node shows to the others, as a server and as a client",
 			func(c *Config) *string { return &c.Cluster.Cert }),
 		text("key", "FILE", "the key (PEM, without a password) of that certificate",

@@ -15,13 +15,8 @@ func ldapSettings() []Setting {
 	text := func(name, arg, usage string, field func(*ldap) *string) Setting {
 		return textSetting("auth_ldap."+name, arg, usage, func(c *Config) *string { return field(&c.AuthLDAP) })
 	}
-	servers := setting("auth_ldap.servers", "HOST", "LDAP server; repeat for more, which are tried in turn")
-	servers.List = true
-	servers.set = func(c *Config, values []string) error {
-		c.AuthLDAP.Servers = append([]string(nil), values...)
-		return nil
-	}
-	servers.get = func(c *Config) any { return c.AuthLDAP.Servers }
+	servers := listSetting("auth_ldap.servers", "HOST", "LDAP server; repeat for more, which are tried in turn",
+		func(c *Config) *[]string { return &c.AuthLDAP.Servers }, nil)
 	return slices.Concat([]Setting{
 		servers,
 		wholeSetting("auth_ldap.port", "port of the LDAP servers; 0 for 389", 0, 65535, func(c *Config) *int { return &c.AuthLDAP.Port }),

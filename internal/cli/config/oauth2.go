@@ -15,14 +15,7 @@ func oauth2Settings() []Setting {
 		return textSetting("auth_oauth2."+name, arg, usage, func(c *Config) *string { return field(&c.AuthOAuth2) })
 	}
 	list := func(name, usage string, field func(*broker.AuthOAuth2) *[]string) Setting {
-		s := setting("auth_oauth2."+name, "NAME", usage+"; repeat for more")
-		s.List = true
-		s.set = func(c *Config, values []string) error {
-			*field(&c.AuthOAuth2) = append([]string(nil), values...)
-			return nil
-		}
-		s.get = func(c *Config) any { return *field(&c.AuthOAuth2) }
-		return s
+		return listSetting("auth_oauth2."+name, "NAME", usage+"; repeat for more", func(c *Config) *[]string { return field(&c.AuthOAuth2) }, nil)
 	}
 	audience := boolSetting("auth_oauth2.verify_aud", "whether the audience of a token has to contain the broker", func(c *Config) *bool { return &c.verifyAudience })
 	return append([]Setting{
@@ -41,7 +34,8 @@ func oauth2Settings() []Setting {
 		list("algorithms", "allowed signature algorithm, such as RS256; by default all that use a public key", func(o *broker.AuthOAuth2) *[]string { return &o.Algorithms }),
 		audience,
 		list("preferred_username_claims", "claim with the user's name, to use instead of sub and client_id", func(o *broker.AuthOAuth2) *[]string { return &o.UsernameClaims }),
-		additionalScopes(),
+		wordsSetting("auth_oauth2.additional_scopes_key", "CLAIMS", "additional claims that contain scopes, separated by spaces; a dot selects a member of a claim",
+			func(c *Config) *[]string { return &c.AuthOAuth2.ScopeClaims }),
 		pairs("auth_oauth2.scope_aliases", "ALIAS=SCOPES", "scope that stands for others, which are separated by spaces", func(c *Config, all map[string]string) error {
 			c.AuthOAuth2.ScopeAliases = nil
 			for alias, scopes := range all {
@@ -70,25 +64,22 @@ func params(key, usage string, field func(*broker.AuthOAuth2) *map[string]string
 	}, func(c *Config) map[string]string { return *field(&c.AuthOAuth2) })
 }
 
-func additionalScopes() Setting {
-	s := setting("auth_oauth2.additional_scopes_key", "CLAIMS", "additional claims that contain scopes, separated by spaces; a dot selects a member of a claim")
+// wordsSetting is a list that is written as one text with spaces.
+func wordsSetting(key, arg, usage string, field func(*Config) *[]string) Setting {
+	s := setting(key, arg, usage)
 	s.set = func(c *Config, values []string) error {
-		c.AuthOAuth2.ScopeClaims = append([]string(nil), strings.Fields(values[0])...)
+		*field(c) = append([]string(nil), strings.Fields(values[0])...)
 		return nil
 	}
-	s.get = func(c *Config) any { return strings.Join(c.AuthOAuth2.ScopeClaims, " ") }
+	s.get = func(c *Config) any { return strings.Join(*field(c), " ") }
 	return s
 }
 
 // pageSettings are for the login of the web page. They are top-level keys, which come before the
 // tables of the file.
 func pageSettings() []Setting {
-	scopes := setting("management_oauth_scopes", "SCOPES", "scopes that the login with a browser asks for, separated by spaces; openid if none are set")
-	scopes.set = func(c *Config, values []string) error {
-		c.AuthOAuth2.LoginScopes = append([]string(nil), strings.Fields(values[0])...)
-		return nil
-	}
-	scopes.get = func(c *Config) any { return strings.Join(c.AuthOAuth2.LoginScopes, " ") }
+	scopes := wordsSetting("management_oauth_scopes", "SCOPES", "scopes that the login with a browser asks for, separated by spaces; openid if none are set",
+		func(c *Config) *[]string { return &c.AuthOAuth2.LoginScopes })
 	secret := textSetting("management_oauth_client_secret", "TEXT", "the broker's secret at the token provider, if it has one; not printed", func(c *Config) *string { return &c.AuthOAuth2.ClientSecret })
 	secret.get = nil
 	return []Setting{

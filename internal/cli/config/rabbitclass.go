@@ -141,17 +141,13 @@ func findRabbit(known []rabbitSetting, key string) (found *rabbitSetting) {
 }
 
 func ignoreKeysSetting() Setting {
-	s := setting("ignore_keys", "KEY", "key of RabbitMQ's files that would stop the start, to ignore knowingly; PREFIX.* names several; repeat for more")
-	s.Flag, s.List = "ignore-key", true
-	s.set = func(c *Config, values []string) error {
-		for _, v := range values {
+	s := listSetting("ignore_keys", "KEY", "key of RabbitMQ's files that would stop the start, to ignore knowingly; PREFIX.* names several; repeat for more",
+		func(c *Config) *[]string { return &c.ignoreKeys }, func(v string) error {
 			if strings.Contains(strings.TrimSuffix(v, ".*"), "*") {
 				return fmt.Errorf("%.60q is neither a key nor PREFIX.*", v)
 			}
-		}
-		c.ignoreKeys = append([]string(nil), values...)
-		return nil
-	}
-	s.get = func(c *Config) any { return c.ignoreKeys }
+			return nil
+		})
+	s.Flag = "ignore-key"
 	return s
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -99,13 +100,6 @@ func (r *rabbitConf) putListeners() error {
 	return r.put("listen", r.tcp...)
 }
 
-func orElse(value, other string) string {
-	if value == "" {
-		return other
-	}
-	return value
-}
-
 // putUser records the default user for applyRabbitEnv.
 func (r *rabbitConf) putUser() error {
 	if r.loopback != nil {
@@ -142,7 +136,7 @@ func (c *Config) putDefaultUser(u rabbitUser) error {
 	if u.name == "" && u.password == "" && u.tags == nil && u.configure+u.write+u.read == "" {
 		return nil
 	}
-	made, err := newUser(orElse(u.name, "guest"), orElse(u.password, "guest"), "", []string{orElse(u.vhost, "/")})
+	made, err := newUser(cmp.Or(u.name, "guest"), cmp.Or(u.password, "guest"), "", []string{cmp.Or(u.vhost, "/")})
 	if err != nil {
 		return err
 	}
@@ -153,7 +147,7 @@ func (c *Config) putDefaultUser(u rabbitUser) error {
 		return err
 	}
 	if u.configure+u.write+u.read != "" {
-		made.Permissions = broker.Permissions{Configure: orElse(u.configure, ".*"), Write: orElse(u.write, ".*"), Read: orElse(u.read, ".*")}
+		made.Permissions = broker.Permissions{Configure: cmp.Or(u.configure, ".*"), Write: cmp.Or(u.write, ".*"), Read: cmp.Or(u.read, ".*")}
 	}
 	if made.UnlessDefinitions = u.unlessDefinitions; u.unlessDefinitions {
 		c.Ignored = append(c.Ignored, Ignored{c.origin["definitions.file"], "default_user", "as in RabbitMQ, this user is not created beside definitions; one that exists stays"})

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -78,7 +79,7 @@ func rabbitUsers() []rabbitSetting {
 		}
 	}
 	pattern := func(f func(*rabbitUser) *string) setRabbit {
-		return func(r *rabbitConf, _, value string) error { *f(&r.user) = orElse(value, "^$"); return nil }
+		return func(r *rabbitConf, _, value string) error { *f(&r.user) = cmp.Or(value, "^$"); return nil }
 	}
 	definitions := func(r *rabbitConf, _, value string) error {
 		r.user.unlessDefinitions = true

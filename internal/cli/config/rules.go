@@ -14,18 +14,9 @@ var headerName = regexp.MustCompile(`^[A-Za-z0-9-]+$`)
 // ruleSettings restrict logins and the management API. They are top-level keys, which come before
 // the tables of the file.
 func ruleSettings() []Setting {
-	mechanisms := setting("auth_mechanisms", "NAME", "way in which AMQP clients may log in: PLAIN, AMQPLAIN (passwords) or EXTERNAL (certificates); all if none is named; repeat for more")
-	mechanisms.Flag, mechanisms.List = "auth-mechanism", true
-	mechanisms.set = func(c *Config, values []string) error {
-		for _, v := range values {
-			if err := oneOf(v, "PLAIN", "AMQPLAIN", "EXTERNAL"); err != nil {
-				return err
-			}
-		}
-		c.Mechanisms = append([]string(nil), values...)
-		return nil
-	}
-	mechanisms.get = func(c *Config) any { return c.Mechanisms }
+	mechanisms := listSetting("auth_mechanisms", "NAME", "way in which AMQP clients may log in: PLAIN, AMQPLAIN (passwords) or EXTERNAL (certificates); all if none is named; repeat for more",
+		func(c *Config) *[]string { return &c.Mechanisms }, func(v string) error { return oneOf(v, "PLAIN", "AMQPLAIN", "EXTERNAL") })
+	mechanisms.Flag = "auth-mechanism"
 
 	prefix := setting("management_path_prefix", "PATH", "path before those of the management API and the web page, such as /mq")
 	prefix.set = func(c *Config, values []string) error {

@@ -59,50 +59,23 @@ func setting(key, arg, usage string) Setting {
 }
 
 func whereSettings() []Setting {
-	listen := setting("listen", "HOST:PORT|off", "address to listen on without TLS; repeat for more")
-	listen.List = true
-	listen.set = func(c *Config, values []string) (err error) {
-		c.Listen, err = listenAddresses(values)
-		return err
-	}
-	listen.get = func(c *Config) any { return orOff(c.Listen) }
+	listen := listenSetting("listen", "address to listen on without TLS; repeat for more",
+		func(c *Config) *[]string { return &c.Listen })
 
-	management := setting("management", "HOST:PORT|off", "address of the management HTTP API and of /metrics, or off")
-	management.set = func(c *Config, values []string) (err error) {
-		c.Management, err = managementAddress(values[0])
-		return err
-	}
-	management.get = func(c *Config) any {
-		if c.Management == "" {
-			return off
-		}
-		return c.Management
-	}
+	management := addressSetting("management", "address of the management HTTP API and of /metrics, or off",
+		func(c *Config) *string { return &c.Management })
 
-	metrics := setting("metrics", "HOST:PORT|off", "address that serves only /metrics, such as :15692, for a Prometheus without access to the API")
-	metrics.set = func(c *Config, values []string) (err error) {
-		c.Metrics, err = managementAddress(values[0])
-		return err
-	}
-	metrics.get = func(c *Config) any {
-		if c.Metrics == "" {
-			return off
-		}
-		return c.Metrics
-	}
+	metrics := addressSetting("metrics", "address that serves only /metrics, such as :15692, for a Prometheus without access to the API",
+		func(c *Config) *string { return &c.Metrics })
 
-	hosts := setting("management_hosts", "NAME", "host name in URLs of the management API, if it is not localhost, an IP address or this machine's name; repeat for more")
-	hosts.Flag, hosts.List = "management-host", true
-	hosts.set = func(c *Config, values []string) error {
-		for _, v := range values {
+	hosts := listSetting("management_hosts", "NAME", "host name in URLs of the management API, if it is not localhost, an IP address or this machine's name; repeat for more",
+		func(c *Config) *[]string { return &c.ManagementHosts }, func(v string) error {
 			if v == "" || len(v) > 253 || strings.ContainsAny(v, "/:@ *") {
 				return fmt.Errorf("%.40q is not a host name, such as mq.example.com (without scheme, port and patterns)", v)
 			}
-		}
-		c.ManagementHosts = append([]string(nil), values...)
-		return nil
-	}
-	hosts.get = func(c *Config) any { return c.ManagementHosts }
+			return nil
+		})
+	hosts.Flag = "management-host"
 
 	vhosts := setting("vhosts", "NAME", "virtual host to create in addition to /; repeat for more")
 	vhosts.Flag, vhosts.Env, vhosts.List = "vhost", "WARREN_VHOSTS", true
@@ -141,6 +114,76 @@ func whereSettings() []Setting {
 // off is the value of an address that switches a listener off.
 const off = "off"
 
+// listenSetting has the addresses of an AMQP listener.
+func listenSetting(key, usage string, field func(*Config) *[]string) Setting {
+	s := setting(key, "HOST:PORT|off", usage)
+	s.List = true
+	s.set = func(c *Config, values []string) (err error) {
+		*field(c), err = listenAddresses(values)
+		return err
+	}
+	s.get = func(c *Config) any { return orOff(*field(c)) }
+	return s
+}
+
+func orOff(addresses []string) []string {
+	if len(addresses) == 0 {
+		return []string{off}
+	}
+	return addresses
+}
+
+// addressSetting has the address of a listener for HTTP, "" if it is off.
+func addressSetting(key, usage string, field func(*Config) *string) Setting {
+	s := setting(key, "HOST:PORT|off", usage)
+	s.set = func(c *Config, values []string) error {
+		if values[0] == off {
+			*field(c) = ""
+			return nil
+		}
+		if err := parseListen(values[0]); err != nil {
+			return fmt.Errorf("%w; or off for none", err)
+		}
+		*field(c) = values[0]
+		return nil
+	}
+	s.get = func(c *Config) any { return cmp.Or(*field(c), off) }
+	return s
+}
+
+// listSetting takes any number of values. check may be nil.
+func listSetting(key, arg, usage string, field func(*Config) *[]string, check func(string) error) Setting {
+	s := setting(key, arg, usage)
+	s.List = true
+	s.set = func(c *Config, values []string) error {
+		for i := 0; i < len(values) && check != nil; i++ {
+			if err := check(values[i]); err != nil {
+				return err
+			}
+		}
+		*field(c) = append([]string(nil), values...)
+		return nil
+	}
+	s.get = func(c *Config) any { return *field(c) }
+	return s
+}
+
+// unlessEmpty keeps a text from being printed while it is empty.
+func unlessEmpty(s Setting) Setting {
+	return printedIf(func(c *Config) bool { return s.get(c) != "" }, s)
+}
+
+func printedIf(applies func(*Config) bool, s Setting) Setting {
+	get := s.get
+	s.get = func(c *Config) any {
+		if !applies(c) {
+			return nil
+		}
+		return get(c)
+	}
+	return s
+}
+
 // listenAddresses returns the addresses of an AMQP listener, none if it is off.
 func listenAddresses(values []string) ([]string, error) {
 	if len(values) == 1 && values[0] == off {
@@ -155,24 +198,6 @@ func listenAddresses(values []string) ([]string, error) {
 		return nil, errors.New("names no address; give at least one, such as :5672, or off")
 	}
 	return values, nil
-}
-
-func orOff(addresses []string) []string {
-	if len(addresses) == 0 {
-		return []string{off}
-	}
-	return addresses
-}
-
-// managementAddress returns the address of a management listener, "" if it is off.
-func managementAddress(value string) (string, error) {
-	if value == off {
-		return "", nil
-	}
-	if err := parseListen(value); err != nil {
-		return "", fmt.Errorf("%w; or off for none", err)
-	}
-	return value, nil
 }
 
 func dataSettings() []Setting {
@@ -197,15 +222,8 @@ func dataSettings() []Setting {
 // definitionsSetting is separate from dataSettings, because it has its own table in the
 // file.
 func definitionsSetting() Setting {
-	s := setting("definitions.file", "FILE", "definitions file of RabbitMQ or WarrenMQ to import at the start, unless it has not changed since it was imported")
-	s.set = func(c *Config, values []string) error { c.Definitions = values[0]; return nil }
-	s.get = func(c *Config) any {
-		if c.Definitions == "" {
-			return nil
-		}
-		return c.Definitions
-	}
-	return s
+	return unlessEmpty(textSetting("definitions.file", "FILE", "definitions file of RabbitMQ or WarrenMQ to import at the start, unless it has not changed since it was imported",
+		func(c *Config) *string { return &c.Definitions }))
 }
 
 func boolSetting(key, usage string, field func(*Config) *bool) Setting {
@@ -289,60 +307,37 @@ func checkTags(u User, tags []string) error {
 }
 
 func limitSettings() []Setting {
-	number := func(key, usage string, low, high int64, field func(*Config, int64), get func(*Config) int64) Setting {
-		s := setting("limits."+key, "N", usage)
-		s.set = func(c *Config, values []string) error {
-			n, err := parseInt(values[0], low, high)
-			if err == nil {
-				field(c, n)
-			}
-			return err
-		}
-		s.get = func(c *Config) any { return get(c) }
-		return s
-	}
 	return []Setting{
-		number("frame_max", "largest frame in bytes", 4096, 16<<20,
-			func(c *Config, n int64) { c.Limits.FrameMaxBytes = uint32(n) },
-			func(c *Config) int64 { return int64(c.Limits.FrameMaxBytes) }),
-		number("channel_max", "maximum number of channels per connection", 1, math.MaxUint16,
-			func(c *Config, n int64) { c.Limits.ChannelMax = uint16(n) },
-			func(c *Config) int64 { return int64(c.Limits.ChannelMax) }),
-		duration("heartbeat", "heartbeat interval that the server proposes, in whole seconds; 0 for none", 0, math.MaxUint16*time.Second,
+		wholeSetting("limits.frame_max", "largest frame in bytes", 4096, 16<<20,
+			func(c *Config) *uint32 { return &c.Limits.FrameMaxBytes }),
+		wholeSetting("limits.channel_max", "maximum number of channels per connection", 1, math.MaxUint16,
+			func(c *Config) *uint16 { return &c.Limits.ChannelMax }),
+		span("limits.heartbeat", "heartbeat interval that the server proposes, in whole seconds; 0 for none", 0, math.MaxUint16*time.Second,
 			func(c *Config) *time.Duration { return &c.Limits.Heartbeat }),
-		bytesSetting("max_message_size", "largest message body", 1, maxMessageCeiling,
+		amount("limits.max_message_size", "largest message body", 1, maxMessageCeiling,
 			func(c *Config) *int64 { return &c.Limits.MaxMessageBytes }),
-		number("max_connections", "maximum number of connections; 0 for as many as the limit of open files allows", 0, math.MaxInt32,
-			func(c *Config, n int64) { c.Limits.MaxConnections = int(n) },
-			func(c *Config) int64 { return int64(c.Limits.MaxConnections) }),
-		number("connection_rate", "AMQP connections accepted per second, so that many clients that reconnect at once do not slow down the others; 0 for no limit", 0, 1_000_000,
-			func(c *Config, n int64) { c.Limits.ConnectionRate = int(n) },
-			func(c *Config) int64 { return int64(c.Limits.ConnectionRate) }),
-		number("event_loops", "on Linux: number of threads that serve AMQP connections without TLS; 0 for one for every two processors, -1 to give each connection its own goroutines instead", -1, 256,
-			func(c *Config, n int64) { c.Limits.EventLoops = int(n) },
-			func(c *Config) int64 { return int64(c.Limits.EventLoops) }),
-		number("management_connections", "maximum number of HTTP connections to the management API; beyond that, new ones replace idle ones", 1, 65536,
-			func(c *Config, n int64) { c.Limits.ManagementConnections = int(n) },
-			func(c *Config) int64 { return int64(c.Limits.ManagementConnections) }),
-		number("management_connections_per_address", "maximum number of HTTP connections from one address", 1, 65536,
-			func(c *Config, n int64) { c.Limits.ManagementPerAddress = int(n) },
-			func(c *Config) int64 { return int64(c.Limits.ManagementPerAddress) }),
+		wholeSetting("limits.max_connections", "maximum number of connections; 0 for as many as the limit of open files allows", 0, math.MaxInt32,
+			func(c *Config) *int { return &c.Limits.MaxConnections }),
+		wholeSetting("limits.connection_rate", "AMQP connections accepted per second, so that many clients that reconnect at once do not slow down the others; 0 for no limit", 0, 1_000_000,
+			func(c *Config) *int { return &c.Limits.ConnectionRate }),
+		wholeSetting("limits.event_loops", "on Linux: number of threads that serve AMQP connections without TLS; 0 for one for every two processors, -1 to give each connection its own goroutines instead", -1, 256,
+			func(c *Config) *int { return &c.Limits.EventLoops }),
+		wholeSetting("limits.management_connections", "maximum number of HTTP connections to the management API; beyond that, new ones replace idle ones", 1, 65536,
+			func(c *Config) *int { return &c.Limits.ManagementConnections }),
+		wholeSetting("limits.management_connections_per_address", "maximum number of HTTP connections from one address", 1, 65536,
+			func(c *Config) *int { return &c.Limits.ManagementPerAddress }),
 		memorySetting(),
-		bytesSetting("body_memory", "memory for bodies of persistent messages, and the same amount for transient ones; the rest is only on disk", minBodyMemory, maxBytes,
+		amount("limits.body_memory", "memory for bodies of persistent messages, and the same amount for transient ones; the rest is only on disk", minBodyMemory, maxBytes,
 			func(c *Config) *int64 { return &c.Limits.BodyMemoryBytes }),
-		bytesSetting("index_memory", "memory for the indexes of long queues; the rest is kept in the data directory", minIndexMemory, maxBytes,
+		amount("limits.index_memory", "memory for the indexes of long queues; the rest is kept in the data directory", minIndexMemory, maxBytes,
 			func(c *Config) *int64 { return &c.Limits.IndexMemoryBytes }),
-		bytesSetting("disk_free_limit", "block publishers when the disk of the data directory has less free space than this; 0 blocks them only when hardly any is left", 0, maxBytes,
+		amount("limits.disk_free_limit", "block publishers when the disk of the data directory has less free space than this; 0 blocks them only when hardly any is left", 0, maxBytes,
 			func(c *Config) *int64 { return &c.Limits.DiskFreeBytes }),
-		duration("handshake_timeout", "time in which a client has to log in after connecting", 100*time.Millisecond, time.Hour,
+		span("limits.handshake_timeout", "time in which a client has to log in after connecting", 100*time.Millisecond, time.Hour,
 			func(c *Config) *time.Duration { return &c.Limits.HandshakeTimeout }),
-		duration("consumer_timeout", "time in which a consumer of a quorum queue has to acknowledge a message; 0 for no limit", 0, 10*365*24*time.Hour,
+		span("limits.consumer_timeout", "time in which a consumer of a quorum queue has to acknowledge a message; 0 for no limit", 0, 10*365*24*time.Hour,
 			func(c *Config) *time.Duration { return &c.Limits.ConsumerTimeout }),
 	}
-}
-
-func duration(key, usage string, low, high time.Duration, field func(*Config) *time.Duration) Setting {
-	return span("limits."+key, usage, low, high, field)
 }
 
 func span(key, usage string, low, high time.Duration, field func(*Config) *time.Duration) Setting {
@@ -376,10 +371,6 @@ const minIndexMemory = 1 << 20
 
 // maxBytes is larger than any real size, and small enough for sums not to overflow.
 const maxBytes = 1 << 60
-
-func bytesSetting(key, usage string, low, high int64, field func(*Config) *int64) Setting {
-	return amount("limits."+key, usage, low, high, field)
-}
 
 // amount is a setting with a number of bytes.
 func amount(key, usage string, low, high int64, field func(*Config) *int64) Setting {
@@ -452,16 +443,7 @@ func logSettings() []Setting {
 	}
 	format.get = func(c *Config) any { return c.Log.Format }
 
-	file := setting("log.file", "FILE", "append the log to this file instead of writing it to standard error; SIGHUP reopens the file")
-	file.set = func(c *Config, values []string) error {
-		c.Log.File = values[0]
-		return nil
-	}
-	file.get = func(c *Config) any {
-		if c.Log.File == "" {
-			return nil
-		}
-		return c.Log.File
-	}
+	file := unlessEmpty(textSetting("log.file", "FILE", "append the log to this file instead of writing it to standard error; SIGHUP reopens the file",
+		func(c *Config) *string { return &c.Log.File }))
 	return []Setting{level, format, file}
 }

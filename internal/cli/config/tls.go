@@ -67,32 +67,14 @@ func defaultTLS() TLS {
 }
 
 func tlsSettings() []Setting {
-	listen := setting("tls.listen", "HOST:PORT|off", "address to listen on for AMQP over TLS, if there is a certificate; repeat for more")
-	listen.List = true
-	listen.set = func(c *Config, values []string) (err error) {
-		c.TLS.Listen, err = listenAddresses(values)
-		return err
-	}
-	listen.get = func(c *Config) any { return orOff(c.TLS.Listen) }
+	listen := listenSetting("tls.listen", "address to listen on for AMQP over TLS, if there is a certificate; repeat for more",
+		func(c *Config) *[]string { return &c.TLS.Listen })
 
-	management := setting("tls.management", "HOST:PORT|off", "address of the management HTTP API over TLS, if there is a certificate")
-	management.set = func(c *Config, values []string) (err error) {
-		c.TLS.Management, err = managementAddress(values[0])
-		return err
-	}
-	management.get = func(c *Config) any {
-		if c.TLS.Management == "" {
-			return off
-		}
-		return c.TLS.Management
-	}
+	management := addressSetting("tls.management", "address of the management HTTP API over TLS, if there is a certificate",
+		func(c *Config) *string { return &c.TLS.Management })
 
-	metrics := setting("tls.metrics", "HOST:PORT|off", "address that serves only /metrics, over TLS, with the settings of metrics_tls")
-	metrics.set = func(c *Config, values []string) (err error) {
-		c.TLS.Metrics, err = managementAddress(values[0])
-		return err
-	}
-	metrics.get = func(c *Config) any { return orElse(c.TLS.Metrics, off) }
+	metrics := addressSetting("tls.metrics", "address that serves only /metrics, over TLS, with the settings of metrics_tls",
+		func(c *Config) *string { return &c.TLS.Metrics })
 
 	return slices.Concat([]Setting{
 		listen, management, metrics,
@@ -112,7 +94,7 @@ func tlsSettings() []Setting {
 			func(c *Config) *string { return &c.TLS.LoginFrom },
 			string(certificate.FromSubject), string(certificate.FromCommonName), string(certificate.FromDNSName)),
 		choiceSetting("tls.login_san_type", "type of that alternative name: dns, email or uri", func(c *Config) *string { return &c.TLS.SANType }, "dns", "email", "uri"),
-		countSetting("tls.login_san_index", "which of the alternative names of that type, from 0", func(c *Config) *int { return &c.TLS.SANIndex }),
+		wholeSetting("tls.login_san_index", "which of the alternative names of that type, from 0", 0, 1000, func(c *Config) *int { return &c.TLS.SANIndex }),
 	}, handshakeSettings("tls", func(c *Config) *TLS { return &c.TLS }),
 		ownTLSSettings("management_tls", "certificate (PEM) of the management API; with it, management_tls replaces the settings of tls there", func(c *Config) *TLS { return &c.ManagementTLS }),
 		ownTLSSettings("metrics_tls", "certificate (PEM) of the listener at tls.metrics", func(c *Config) *TLS { return &c.MetricsTLS }))
@@ -120,22 +102,17 @@ func tlsSettings() []Setting {
 
 // handshakeSettings narrow what a kind of listeners accepts.
 func handshakeSettings(table string, of func(*Config) *TLS) []Setting {
-	ciphers := setting(table+".ciphers", "NAME", "cipher suite of TLS 1.2 to accept, instead of all that are safe; repeat for more")
-	ciphers.List = true
-	ciphers.set = func(c *Config, values []string) error {
-		for _, v := range values {
+	ciphers := listSetting(table+".ciphers", "NAME", "cipher suite of TLS 1.2 to accept, instead of all that are safe; repeat for more",
+		func(c *Config) *[]string { return &of(c).Ciphers }, func(v string) error {
 			if s := certificate.Suite(v); s == nil || !certificate.InTLS12(s) {
 				return fmt.Errorf("%.60q is not a safe cipher suite of TLS 1.2, such as TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384", v)
 			}
-		}
-		of(c).Ciphers = append([]string(nil), values...)
-		return nil
-	}
-	ciphers.get = func(c *Config) any { return of(c).Ciphers }
+			return nil
+		})
 	return []Setting{
 		choiceSetting(table+".max_version", "newest version of TLS that clients may speak: 1.2 or 1.3", func(c *Config) *string { return &of(c).MaxVersion }, "1.2", "1.3"),
 		ciphers,
-		countSetting(table+".max_chain", "most certificates in a client's chain below its root; 0 for no limit", func(c *Config) *int { return &of(c).MaxChain }),
+		wholeSetting(table+".max_chain", "most certificates in a client's chain below its root; 0 for no limit", 0, 1000, func(c *Config) *int { return &of(c).MaxChain }),
 		boolSetting(table+".no_resumption", "clients cannot resume sessions of TLS", func(c *Config) *bool { return &of(c).NoResumption }),
 	}
 }
@@ -149,17 +126,6 @@ func ownTLSSettings(table, usage string, of func(*Config) *TLS) []Setting {
 		choiceSetting(table+".client_certs", "whether clients need a certificate there: none, optional or required", func(c *Config) *string { return &of(c).Clients }, clientChoices()...),
 		choiceSetting(table+".min_version", "oldest version of TLS that clients may speak: 1.2 or 1.3", func(c *Config) *string { return &of(c).MinVersion }, "1.2", "1.3"),
 	}, handshakeSettings(table, of)...)
-}
-
-func countSetting(key, usage string, field func(*Config) *int) Setting {
-	s := setting(key, "N", usage)
-	s.set = func(c *Config, values []string) error {
-		n, err := parseInt(values[0], 0, 1000)
-		*field(c) = int(n)
-		return err
-	}
-	s.get = func(c *Config) any { return int64(*field(c)) }
-	return s
 }
 
 // checkOwn checks a table of ownTLSSettings. Without a certificate the table is not used, so it
@@ -194,28 +160,22 @@ func textSetting(key, arg, usage string, field func(*Config) *string) Setting {
 func choiceSetting(key, usage string, field func(*Config) *string, choices ...string) Setting {
 	s := setting(key, "WORD", usage)
 	s.set = func(c *Config, values []string) error {
-		for _, choice := range choices {
-			if values[0] == choice {
-				*field(c) = choice
-				return nil
-			}
+		err := oneOf(values[0], choices...)
+		if err == nil {
+			*field(c) = values[0]
 		}
-		return fmt.Errorf("%q is none of %s", values[0], inSentence(choices))
+		return err
 	}
 	s.get = func(c *Config) any { return *field(c) }
 	return s
 }
 
 func inSentence(words []string) string {
-	text := words[0]
-	for i, w := range words[1:] {
-		if i == len(words)-2 {
-			text += " and " + w
-		} else {
-			text += ", " + w
-		}
+	last := len(words) - 1
+	if last == 0 {
+		return words[0]
 	}
-	return text
+	return strings.Join(words[:last], ", ") + " and " + words[last]
 }
 
 // addressed reports whether a source asks for listeners with TLS. The default listeners
