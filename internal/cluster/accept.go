@@ -81,10 +81,10 @@ func (n *Node) serve(nc net.Conn) {
 func (n *Node) turnedAway(h *hello, from net.Addr, err error) {
 	if h.Version == 0 { // it has not said who it is
 		n.reports.strangers.Add(1)
-		if n.remarks.first(hostOf(from)) {
+		if _, ok := n.remarks.Allow(hostOf(from), remarkTime); ok {
 			n.cfg.Logger.Info("cluster: a connection to the port for other nodes did not come from a node", "address", from.String(), "error", err)
 		}
-	} else if n.remarks.first(h.Name + " " + err.Error()) {
+	} else if _, ok := n.remarks.Allow(h.Name+" "+err.Error(), remarkTime); ok {
 		n.cfg.Logger.Warn("cluster: refused a connection", "node", h.Name, "address", from.String(), "error", err)
 	}
 }

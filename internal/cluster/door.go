@@ -62,30 +62,5 @@ func hostOf(a net.Addr) string {
 	return host
 }
 
-const (
-	// remarkTime is how long a text is not logged again.
-	remarkTime = 10 * time.Minute
-	// mostRemarks bounds how many texts a node remembers.
-	mostRemarks = 1000
-)
-
-// remarks keeps the log short while others try the same thing again and again.
-type remarks struct {
-	mu   sync.Mutex
-	said map[string]time.Time
-}
-
-// first reports whether a text was not logged lately.
-func (r *remarks) first(text string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	now := time.Now()
-	if at, ok := r.said[text]; ok && now.Sub(at) < remarkTime {
-		return false
-	}
-	if len(r.said) >= mostRemarks || r.said == nil {
-		r.said = map[string]time.Time{}
-	}
-	r.said[text] = now
-	return true
-}
+// remarkTime is how long a text is not logged again.
+const remarkTime = 10 * time.Minute

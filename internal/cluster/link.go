@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/warrenmq/warren/internal/cluster/replica"
+	"github.com/warrenmq/warren/internal/platform/loglimit"
 	"github.com/warrenmq/warren/internal/platform/version"
 )
 
@@ -123,7 +124,7 @@ type link struct {
 	queue     chan *raftpb.Message
 	end       context.Context
 	stop      context.CancelFunc
-	said      remarks // why there was no connection, since the last one
+	said      loglimit.Limiter // why there was no connection, since the last one
 }
 
 // put takes a message to send. It returns false if there is no room.
@@ -144,8 +145,10 @@ func (l *link) run() {
 		case err == nil || l.end.Err() != nil:
 		case connected: // nodes also do that on purpose, when they have joined a cluster
 			l.n.cfg.Logger.Info("cluster: the connection to another node has ended", "node", l.name, "error", err)
-		case l.said.first(err.Error()):
-			l.n.cfg.Logger.Warn("cluster: no connection to another node", "node", l.name, "error", err)
+		default:
+			if _, ok := l.said.Allow(err.Error(), remarkTime); ok {
+				l.n.cfg.Logger.Warn("cluster: no connection to another node", "node", l.name, "error", err)
+			}
 		}
 		select {
 		case <-l.end.Done():
@@ -167,7 +170,7 @@ func (l *link) send() (connected bool, err error) {
 		return nil
 	})
 	defer nc.Close()
-	l.said = remarks{}
+	l.said = loglimit.Limiter{}
 	l.n.cfg.Logger.Info("cluster: connected to another node", "node", l.name)
 	ended := make(chan struct{})
 	go func() { // the other side answers each report with a byte, so silence means that the network is cut

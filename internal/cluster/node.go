@@ -19,6 +19,7 @@ import (
 	"github.com/warrenmq/warren/internal/cluster/mirror"
 	"github.com/warrenmq/warren/internal/cluster/replica"
 	"github.com/warrenmq/warren/internal/cluster/tree"
+	"github.com/warrenmq/warren/internal/platform/loglimit"
 	"github.com/warrenmq/warren/internal/platform/version"
 	"github.com/warrenmq/warren/internal/storage/vfs"
 )
@@ -78,7 +79,7 @@ type Node struct {
 	reports reports
 	intake  intake
 	door    door
-	remarks remarks
+	remarks loglimit.Limiter
 	pace    pace
 
 	membership atomic.Pointer[replica.Membership]
