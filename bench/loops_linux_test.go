@@ -17,13 +17,14 @@ import (
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/protocol/amqp091"
+	"github.com/warrenmq/warren/internal/server"
 )
 
 func init() { peers["loops"] = runLoops }
 
 // loopCounts are what a broker with event loops has done.
 type loopCounts struct {
-	amqp091.LoopCalls
+	server.LoopCalls
 	Switches int64 // of threads that waited for something
 	Lived    time.Duration
 }
@@ -37,14 +38,13 @@ func runLoops() error {
 	if err != nil {
 		return err
 	}
-	server := amqp091.New(amqp091.Config{Engine: e, Users: auth.New(e.Catalog), Loops: 2,
-		FrameMax: 131072, ChannelMax: 2047, MaxMessageBytes: 1 << 20, HandshakeTimeout: 5 * time.Minute})
+	s := server.New(server.Config{Engine: e, Users: auth.New(e.Catalog), Loops: 2, MaxMessageBytes: 1 << 20, HandshakeTimeout: 5 * time.Minute})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
 	fmt.Println(l.Addr())
-	go server.Serve(l)
+	go s.Serve(l, server.Transport{}, &amqp091.Protocol{Engine: e, FrameMax: 131072, ChannelMax: 2047})
 	if _, err := io.Copy(io.Discard, os.Stdin); err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func runLoops() error {
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &used); err != nil {
 		return err
 	}
-	return json.NewEncoder(os.Stdout).Encode(loopCounts{server.LoopCalls(), used.Nvcsw, time.Since(began)})
+	return json.NewEncoder(os.Stdout).Encode(loopCounts{s.LoopCalls(), used.Nvcsw, time.Since(began)})
 }
 
 // monitorPause is the shortest pause of the thread with which Go's runtime watches the others. It waits

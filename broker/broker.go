@@ -17,6 +17,7 @@ import (
 	"github.com/warrenmq/warren/internal/mgmt/shovel"
 	"github.com/warrenmq/warren/internal/platform/descriptors"
 	"github.com/warrenmq/warren/internal/protocol/amqp091"
+	"github.com/warrenmq/warren/internal/server"
 )
 
 // ErrClosed is returned by Serve, Dial and their variants after Shutdown.
@@ -25,7 +26,8 @@ var ErrClosed = errors.New("broker: closed")
 // Broker is a running broker. Open starts one, and Shutdown stops it.
 type Broker struct {
 	engine     *engine.Engine
-	server     *amqp091.Server
+	server     *server.Server
+	amqp091    *amqp091.Protocol
 	users      *auth.Users
 	management *management
 	shovels    shovel.Shovels // nil without shovels
@@ -105,9 +107,11 @@ func Open(c Config) (*Broker, error) {
 	b.users, b.proxy = users, c.ProxyProtocol
 	users.LimitToLoopback(c.LoopbackUsers...)
 	users.SetBackends(backends...)
-	b.server = amqp091.New(amqp091.Config{
-		Engine: b.engine, Users: users, Logger: c.Logger, Identity: c.identity(),
-		FrameMax: c.FrameMax, ChannelMax: c.ChannelMax, HeartbeatSeconds: c.heartbeatSeconds(),
+	b.amqp091 = &amqp091.Protocol{
+		Engine: b.engine, Identity: c.identity(), FrameMax: c.FrameMax, ChannelMax: c.ChannelMax, HeartbeatSeconds: c.heartbeatSeconds(),
+	}
+	b.server = server.New(server.Config{
+		Engine: b.engine, Users: users, Logger: c.Logger,
 		MaxMessageBytes: uint64(c.MaxMessageBytes), MaxConnections: c.MaxConnections,
 		HandshakeTimeout: c.HandshakeTimeout, ConnectionRate: c.ConnectionRate, Loops: c.EventLoops, Descriptors: budget,
 	})
@@ -130,8 +134,8 @@ func (b *Broker) Serve(l net.Listener) error { return b.serve(l, nil) }
 
 func (b *Broker) serve(l net.Listener, config *tls.Config) error {
 	b.warnOfExposure(l.Addr(), config != nil)
-	err := b.server.ServeTransport(l, b.transport(config))
-	if errors.Is(err, amqp091.ErrClosed) {
+	err := b.server.Serve(l, b.transport(config), b.amqp091)
+	if errors.Is(err, server.ErrClosed) {
 		return ErrClosed
 	}
 	return err
@@ -155,8 +159,8 @@ func (b *Broker) DialContext(ctx context.Context, _, _ string) (net.Conn, error)
 		return nil, ErrClosed
 	default:
 	}
-	client, server := pipe()
-	b.server.ServeConn(server)
+	client, ours := pipe()
+	b.server.ServeConn(ours, b.amqp091)
 	return client, nil
 }
 

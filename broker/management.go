@@ -28,7 +28,7 @@ import (
 	"github.com/warrenmq/warren/internal/mgmt/ui"
 	"github.com/warrenmq/warren/internal/mgmt/watch"
 	"github.com/warrenmq/warren/internal/platform/clock"
-	"github.com/warrenmq/warren/internal/protocol/amqp091"
+	"github.com/warrenmq/warren/internal/server"
 )
 
 // These are the timeouts and bounds of ServeManagement.
@@ -213,12 +213,8 @@ func (b *Broker) listeners() []status.Listener {
 		}
 		all = append(all, l)
 	}
-	b.server.Listeners(func(a net.Addr, t amqp091.Transport) {
-		if t.TLS != nil {
-			add("amqp/ssl", a, true)
-			return
-		}
-		add("amqp", a, false)
+	b.server.Listeners(func(a net.Addr, t server.Transport, p server.Protocol) {
+		add(p.ID().Listener(t.TLS != nil, t.Upgrade != nil), a, t.TLS != nil)
 	})
 	b.management.mu.Lock()
 	defer b.management.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 	"github.com/warrenmq/warren/internal/auth"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/platform/certificate"
-	"github.com/warrenmq/warren/internal/protocol/amqp091"
+	"github.com/warrenmq/warren/internal/server"
 )
 
 // TLS configures ServeTLS and ServeManagementTLS: which certificate the broker presents, and
@@ -275,8 +275,8 @@ func (b *Broker) watchCertificates(ctx context.Context) {
 }
 
 // transport says how AMQP connections of a listener begin. config is nil without TLS.
-func (b *Broker) transport(config *tls.Config) amqp091.Transport {
-	t := amqp091.Transport{Proxy: b.proxy, TLS: config, Mechanisms: *b.mechanisms}
+func (b *Broker) transport(config *tls.Config) server.Transport {
+	t := server.Transport{Proxy: b.proxy, TLS: config, Mechanisms: *b.mechanisms}
 	if config != nil && b.tls.ClientCertificates != ClientNone {
 		t.Login, t.LoginKind, t.LoginIndex = certificate.LoginFrom(b.tls.LoginFrom), b.tls.LoginSANType, b.tls.LoginSANIndex
 	}

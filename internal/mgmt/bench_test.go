@@ -14,6 +14,7 @@ import (
 	"github.com/warrenmq/warren/internal/engine/admin"
 	"github.com/warrenmq/warren/internal/platform/clock"
 	"github.com/warrenmq/warren/internal/protocol/amqp091/channel"
+	"github.com/warrenmq/warren/internal/server/delivery"
 )
 
 // BenchmarkQueues asks about 100,000 queues.
@@ -23,7 +24,7 @@ func BenchmarkQueues(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer e.Close()
-	c, werr := channel.Open(e, "/", channel.Info{User: "guest"})
+	c, werr := channel.Open(e, "/", delivery.Info{User: "guest"})
 	if werr != nil {
 		b.Fatal(werr)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/warrenmq/warren/internal/engine/admin"
 	"github.com/warrenmq/warren/internal/mgmt/definitions"
 	"github.com/warrenmq/warren/internal/protocol/amqp091/channel"
+	"github.com/warrenmq/warren/internal/server/delivery"
 )
 
 // rig is an API over an engine, without sockets.
@@ -84,8 +85,8 @@ func newRigWith(t *testing.T, c engine.Config) *rig {
 // open makes a connection as a client would have it.
 func (r *rig) open(vhost, user string, port int) (*channel.Conn, *channel.Channel) {
 	r.t.Helper()
-	c, err := channel.Open(r.e, vhost, channel.Info{User: user, FrameMax: 131072,
-		Peer: channel.Endpoint{Host: "127.0.0.1", Port: port}, Local: channel.Endpoint{Host: "127.0.0.1", Port: 5672}})
+	c, err := channel.Open(r.e, vhost, delivery.Info{User: user, FrameMax: 131072,
+		Peer: delivery.Endpoint{Host: "127.0.0.1", Port: port}, Local: delivery.Endpoint{Host: "127.0.0.1", Port: 5672}})
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine/admin"
 	"github.com/warrenmq/warren/internal/protocol/amqp091/channel"
+	"github.com/warrenmq/warren/internal/server/delivery"
 )
 
 func TestPages(t *testing.T) {
@@ -55,7 +56,7 @@ func TestPages(t *testing.T) {
 // its addresses are searched otherwise.
 func TestSearchConnections(t *testing.T) {
 	r := newRig(t)
-	c, err := channel.Open(r.e, "/", channel.Info{User: "guest", Peer: channel.Endpoint{Host: "127.0.0.1", Port: 77},
+	c, err := channel.Open(r.e, "/", delivery.Info{User: "guest", Peer: delivery.Endpoint{Host: "127.0.0.1", Port: 77},
 		Properties: amqp.Table{{Key: "connection_name", Value: "billing"}}})
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/platform/descriptors"
+	"github.com/warrenmq/warren/internal/server"
 )
 
 // gone waits until the server has closed a connection.
@@ -28,16 +29,14 @@ func (c *raw) gone() {
 
 // there reports whether the server still waits for a connection to log in.
 func (r *rig) there() int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.handshaking.Len()
+	return r.count(func(s server.ConnState) bool { return s.Handshaking })
 }
 
 // crowdRig is a server whose connections give way after that time.
 func crowdRig(t *testing.T, c Config, grace time.Duration) *rig {
 	t.Helper()
 	r := newUnservedRig(t, c, engine.Config{}, quietBeat)
-	r.grace = grace
+	r.probe().Timing().Grace = grace
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -156,7 +155,7 @@ func (l *shortListener) Accept() (net.Conn, error) {
 // room at once, however short it has been there.
 func TestAcceptFindsNoDescriptor(t *testing.T) {
 	r := newUnservedRig(t, Config{}, engine.Config{}, quietBeat)
-	r.grace = time.Hour
+	r.probe().Timing().Grace = time.Hour
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

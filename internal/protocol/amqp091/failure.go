@@ -3,10 +3,10 @@ package amqp091
 import (
 	"context"
 	"log/slog"
-	"time"
 
 	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/wire"
+	"github.com/warrenmq/warren/internal/server"
 )
 
 // fail closes the channel or the connection, depending on the error's scope. Everything
@@ -20,38 +20,23 @@ func (c *conn) fail(channelID uint16, e *amqp.Error) (over bool) {
 			if isProbe(e) {
 				level = slog.LevelDebug
 			}
-			c.srv.logger.Log(context.Background(), level, "channel closed", "peer", c.peer, "channel", channelID, "error", e)
+			c.Logger().Log(context.Background(), level, "channel closed", "peer", c.Peer(), "channel", channelID, "error", e)
 			c.closeChannel(ch)
-			c.eng.Out.Send(channelID, &wire.ChannelClose{
+			c.eng.Send(channelID, &wire.ChannelClose{
 				ReplyCode: e.Code, ReplyText: e.ReplyText(), ClassID: wire.MethodID(e.Method).Class(), MethodID: wire.MethodID(e.Method).Method()})
 			return false
 		}
 	}
-	if c.closing {
+	if c.Closing() {
 		return true
 	}
-	c.srv.logger.Info("connection closed", "peer", c.peer, "error", e)
-	c.closing = true
+	c.Logger().Info("connection closed", "peer", c.Peer(), "error", e)
 	for _, ch := range c.busy { // the rest of their content will not be read
 		ch.content.Abandon()
 	}
-	_ = c.eng.Reading(0, 0) // giving memory back cannot fail
-	// Close the channels before telling the client, as in an orderly close: their
-	// unacknowledged messages are then already back in the queues.
-	c.aboutToWait() // this may delete exclusive queues with many messages
-	c.eng.CloseChannels()
-	c.eng.Out.Send(0, closeMethod(e))
-	c.nc.SetReadDeadline(time.Now().Add(c.answerWait(e)))
+	c.BeginClose(c.AnswerWait(e))
+	c.eng.Send(0, closeMethod(e))
 	return false
-}
-
-// answerWait returns how long the client has to answer a connection.close with this error.
-func (c *conn) answerWait(e *amqp.Error) time.Duration {
-	// A client inside the process that answers late would get an error for that, instead of the reason.
-	if _, inProcess := c.socket.(interface{ HungUp() bool }); e.Code == amqp.ConnectionForced && !inProcess {
-		return forcedWait
-	}
-	return closeWait
 }
 
 // isProbe reports whether e answers a passive declare of something that does not exist.
@@ -81,12 +66,12 @@ func closeMethod(e *amqp.Error) *wire.ConnectionClose {
 // that still comes after we have sent connection.close.
 func (c *conn) handleChannelZero(f wire.Frame) (over bool) {
 	id := wire.PeekMethod(f.Payload)
-	if c.closing {
+	if c.Closing() {
 		switch {
 		case f.Type != wire.FrameMethod || f.Channel != 0:
 			return false
 		case id == wire.IDConnectionClose: // both closed at once
-			c.eng.Out.Send(0, &wire.ConnectionCloseOk{})
+			c.eng.Send(0, &wire.ConnectionCloseOk{})
 			return true
 		}
 		return id == wire.IDConnectionCloseOk
@@ -112,18 +97,15 @@ func (c *conn) handleChannelZero(f wire.Frame) (over bool) {
 	}
 	switch m := m.(type) {
 	case *wire.ConnectionClose:
-		c.eng.Flush()
-		c.aboutToWait() // this may delete exclusive queues with many messages
-		c.eng.CloseChannels()
-		c.closing, c.deaf = true, true // nothing more is handled
-		c.eng.Out.Send(0, &wire.ConnectionCloseOk{})
-		c.nc.SetReadDeadline(time.Now().Add(closeWait)) // closing the socket is up to the client
+		c.BeginClose(server.CloseWait) // closing the socket is up to the client
+		c.IgnoreInput()
+		c.eng.Send(0, &wire.ConnectionCloseOk{})
 		return false
 	case *wire.ConnectionUpdateSecret:
-		if err := c.updateSecret(m.NewSecret); err != nil {
+		if err := c.Renew(m.NewSecret); err != nil {
 			return c.fail(0, err.On(uint32(m.ID())))
 		}
-		c.eng.Out.Send(0, &wire.ConnectionUpdateSecretOk{})
+		c.eng.Send(0, &wire.ConnectionUpdateSecretOk{})
 		return false
 	default:
 		return c.fail(0, amqp.ConnectionError(amqp.ChannelErrorCode,

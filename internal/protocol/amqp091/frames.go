@@ -50,7 +50,7 @@ func (s *channelSet) remove(id uint16) {
 // its capacity reaches to the end of the read buffer. It reports true when the connection
 // is over.
 func (c *conn) handleFrame(f wire.Frame, frame []byte) (over bool) {
-	if f.Channel == 0 || c.closing {
+	if f.Channel == 0 || c.Closing() {
 		return c.handleChannelZero(f)
 	}
 	ch := c.channels.get(f.Channel)
@@ -83,7 +83,7 @@ func (c *conn) handleFrame(f wire.Frame, frame []byte) (over bool) {
 
 // publishes reports whether a frame belongs to a publish, or commits publishes.
 func (c *conn) publishes(f wire.Frame) bool {
-	if f.Channel == 0 || c.closing {
+	if f.Channel == 0 || c.Closing() {
 		return false
 	}
 	ch := c.channels.get(f.Channel)
@@ -128,15 +128,15 @@ func (c *conn) handleUnopened(f wire.Frame) (over bool) {
 		if _, ok := m.(*wire.ChannelOpen); !ok {
 			return c.fail(0, amqp.ConnectionError(amqp.ChannelErrorCode, "expected 'channel.open'").On(uint32(m.ID())))
 		}
-		if c.eng.ChannelCount() >= int(c.channelMax) {
+		if c.eng.GroupCount() >= int(c.channelMax) {
 			return c.fail(0, amqp.ConnectionError(amqp.NotAllowed,
-				"number of channels opened (%d) has reached the negotiated channel_max (%d)", c.eng.ChannelCount(), c.channelMax))
+				"number of channels opened (%d) has reached the negotiated channel_max (%d)", c.eng.GroupCount(), c.channelMax))
 		}
-		if err := c.eng.RefusesChannel(); err != nil {
+		if err := c.eng.RefusesGroup(); err != nil {
 			return c.fail(0, err)
 		}
 		c.channels.add(&channelState{id: f.Channel, eng: c.eng.OpenChannel(f.Channel)})
-		c.eng.Out.Send(f.Channel, &wire.ChannelOpenOk{})
+		c.eng.Send(f.Channel, &wire.ChannelOpenOk{})
 		return false
 	case wire.FrameHeader, wire.FrameBody:
 		return c.fail(0, amqp.ConnectionError(amqp.UnexpectedFrame, "expected method frame, got non method frame instead"))
@@ -158,7 +158,7 @@ func (c *conn) handleClosingChannel(ch *channelState, f wire.Frame) (over bool) 
 		c.channels.remove(ch.id)
 	case wire.IDChannelClose:
 		ch.closedByBoth = true
-		c.eng.Out.Send(ch.id, &wire.ChannelCloseOk{})
+		c.eng.Send(ch.id, &wire.ChannelCloseOk{})
 	case wire.IDChannelOpen:
 		if ch.closedByBoth {
 			c.channels.remove(ch.id)
@@ -207,7 +207,7 @@ func (c *conn) handleMethodFrame(ch *channelState, f wire.Frame, frame []byte) *
 	}
 	c.eng.Flush()
 	if changesTopology(m.ID()) {
-		c.aboutToWait()
+		c.WillBlock()
 	}
 	if werr := c.handleMethod(ch, m); werr != nil {
 		if werr.Method == 0 {
@@ -238,7 +238,7 @@ func (c *conn) handleHeader(ch *channelState, f wire.Frame, frame []byte) *amqp.
 		}
 		return badProperties()
 	}
-	done, werr := ch.content.Header(frame, &h, c.srv.cfg.MaxMessageBytes)
+	done, werr := ch.content.Header(frame, &h, c.MaxMessageBytes())
 	if werr != nil || !done {
 		if werr == nil && ch.content.Kept() && ch.eng.MayUpload(h.BodySize) {
 			c.divert(ch)
@@ -255,7 +255,7 @@ func (c *conn) divert(ch *channelState) {
 	if err != nil {
 		return // reported once the content is complete
 	}
-	c.aboutToWait() // for the disk
+	c.WillBlock() // for the disk
 	if ch.eng.BeginUpload(rec.BodyBytes(), &props) {
 		ch.content.Divert()
 	}
@@ -270,7 +270,7 @@ func (c *conn) handleBody(ch *channelState, frame []byte) *amqp.Error {
 	}
 	done, err := ch.content.Body(frame)
 	if err == nil && ch.content.Diverted() {
-		c.aboutToWait()
+		c.WillBlock()
 		ch.eng.Upload(frame[wire.FrameHeaderSize : len(frame)-1])
 	}
 	if err != nil || !done {
@@ -286,7 +286,7 @@ func (c *conn) publish(ch *channelState) *amqp.Error {
 	if err != nil {
 		return badProperties()
 	}
-	if err := ch.content.TooLarge(c.srv.cfg.MaxMessageBytes); err != nil {
+	if err := ch.content.TooLarge(c.MaxMessageBytes()); err != nil {
 		return err.On(uint32(wire.IDBasicPublish))
 	}
 	if err := ch.eng.Publish(rec, &props, ch.mandatory); err != nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
+	"github.com/warrenmq/warren/internal/server"
 )
 
 // patience bounds every wait for something that has to happen.
@@ -42,12 +43,33 @@ const loopsVariable = "WARREN_TEST_LOOPS"
 // rig is a server with its engine, on a port of its own.
 type rig struct {
 	t testing.TB
-	*Server
-	engine *engine.Engine
-	addr   string
-	dial   func() (net.Conn, error)
-	served chan struct{}
+	*server.Server
+	protocol  *Protocol
+	transport server.Transport
+	engine    *engine.Engine
+	addr      string
+	dial      func() (net.Conn, error)
+	served    chan struct{}
 }
+
+// Config and the constants are those of the server.
+type Config = server.Config
+
+const (
+	quietBeat  = server.QuietBeat
+	forcedWait = server.ForcedWait
+)
+
+func (r *rig) probe() server.Probe { return server.Probe{Server: r.Server} }
+
+// count counts the connections in a state.
+func (r *rig) count(in func(server.ConnState) bool) int {
+	return len(slices.DeleteFunc(r.probe().Conns(), func(s server.ConnState) bool { return !in(s) }))
+}
+
+// Serve and ServeConn speak AMQP 0-9-1.
+func (r *rig) Serve(l net.Listener) error { return r.Server.Serve(l, r.transport, r.protocol) }
+func (r *rig) ServeConn(nc net.Conn)      { r.Server.ServeConn(nc, r.protocol) }
 
 // newRig starts a server. A zero field of c gets its usual value; memoryLimitBytes
 // 0 means none.
@@ -75,7 +97,7 @@ func newRigOn(t testing.TB, c Config, ec engine.Config, quiet time.Duration) *ri
 func newPatientRig(t testing.TB, memoryLimitBytes int64, quiet time.Duration) *rig {
 	t.Helper()
 	r := newUnservedRig(t, Config{}, engine.Config{MemoryLimitBytes: memoryLimitBytes}, quiet)
-	r.toDie = 5000
+	r.probe().Timing().ToDie = 5000
 	r.listen()
 	return r
 }
@@ -120,12 +142,6 @@ func newUnservedRig(t testing.TB, c Config, ec engine.Config, quiet time.Duratio
 	}
 	c.Engine = e
 	c.Users = auth.New(e.Catalog)
-	if c.FrameMax == 0 {
-		c.FrameMax = 131072
-	}
-	if c.ChannelMax == 0 {
-		c.ChannelMax = 2047
-	}
 	if c.MaxMessageBytes == 0 {
 		c.MaxMessageBytes = 16 << 20
 	}
@@ -135,8 +151,8 @@ func newUnservedRig(t testing.TB, c Config, ec engine.Config, quiet time.Duratio
 	if c.Loops == 0 {
 		c.Loops, _ = strconv.Atoi(os.Getenv(loopsVariable))
 	}
-	r := &rig{t: t, Server: New(c), engine: c.Engine, served: make(chan struct{})}
-	r.quiet = quiet
+	r := &rig{t: t, Server: server.New(c), protocol: &Protocol{Engine: e, FrameMax: 131072, ChannelMax: 2047}, engine: c.Engine, served: make(chan struct{})}
+	r.probe().Timing().Quiet = quiet
 	t.Cleanup(r.stop)
 	return r
 }
@@ -166,25 +182,6 @@ func eventually(t testing.TB, what string, holds func() bool) {
 		}
 		<-tick.C
 	}
-}
-
-// socketPair returns the two ends of a TCP connection.
-func socketPair(t testing.TB) (client, server net.Conn) {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	if client, err = net.Dial("tcp", l.Addr().String()); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { client.Close() })
-	if server, err = l.Accept(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { server.Close() })
-	return client, server
 }
 
 // raw is a client that may misbehave: it sends bytes and reads frames.

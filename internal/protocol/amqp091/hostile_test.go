@@ -14,6 +14,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/wire"
+	"github.com/warrenmq/warren/internal/server"
 	"github.com/warrenmq/warren/internal/testkit/effort"
 )
 
@@ -270,22 +271,12 @@ func TestDeafConsumer(t *testing.T) {
 
 // stalledWrites counts the connections that have been in one write since a moment ago, or
 // whose event loop waits for room.
-func (s *Server) stalledWrites() (n int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for c := range s.conns {
-		before := c.writeSeq.Load()
-		if before%2 == 0 && !(c.ready.Load() && c.eng.Out.Full()) {
-			continue
-		}
-		for range 1000 {
-			runtime.Gosched()
-		}
-		if c.writeSeq.Load() == before {
-			n++
-		}
+func (r *rig) stalledWrites() int {
+	before := r.probe().Conns()
+	for range 1000 {
+		runtime.Gosched()
 	}
-	return n
+	return r.count(func(s server.ConnState) bool { return s.Writing && slices.Contains(before, s) })
 }
 
 // TestDeafAsker asks and asks and never reads the answers. The server stops
@@ -329,15 +320,8 @@ func TestDeafAsker(t *testing.T) {
 }
 
 // heldReaders counts the connections that are not read because of their output.
-func (s *Server) heldReaders() (n int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for c := range s.conns {
-		if c.ready.Load() && c.eng.ReaderHeld() {
-			n++
-		}
-	}
-	return n
+func (r *rig) heldReaders() int {
+	return r.count(func(s server.ConnState) bool { return s.ReaderHeld })
 }
 
 // TestGarbage sends random frames, more or less well-formed, from a fixed seed.
@@ -524,11 +508,11 @@ func TestHalvesOfBodies(t *testing.T) {
 			}
 			break
 		}
-		if held = append(held, c); len(held) > readingMessages+1 {
+		if held = append(held, c); len(held) > server.ReadingMessages+1 {
 			t.Fatalf("%d connections hold most of a message each", len(held))
 		}
 	}
-	if len(held) < readingMessages/2 {
+	if len(held) < server.ReadingMessages/2 {
 		t.Errorf("closed after %d connections with most of a message each", len(held))
 	}
 	held[0].write(whole[last:])

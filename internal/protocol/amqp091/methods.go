@@ -21,7 +21,7 @@ func (c *conn) handleMethod(ch *channelState, m wire.Method) *amqp.Error {
 // answer sends a reply, unless the method failed or the client asked for no reply.
 func (c *conn) answer(ch *channelState, err *amqp.Error, noWait bool, m wire.Method) *amqp.Error {
 	if err == nil && !noWait {
-		c.eng.Out.Send(ch.id, m)
+		c.eng.Send(ch.id, m)
 	}
 	return err
 }
@@ -34,7 +34,7 @@ func (c *conn) handleChannelMethod(ch *channelState, m wire.Method) (known bool,
 	case *wire.ChannelClose:
 		c.closeChannel(ch)
 		c.channels.remove(ch.id)
-		c.eng.Out.Send(ch.id, &wire.ChannelCloseOk{})
+		c.eng.Send(ch.id, &wire.ChannelCloseOk{})
 		return true, nil
 	case *wire.ChannelFlow:
 		if !m.Active {
@@ -131,7 +131,7 @@ func (c *conn) consume(ch *channelState, m *wire.BasicConsume) *amqp.Error {
 		Queue: m.Queue, Tag: m.ConsumerTag, NoAck: m.NoAck, Exclusive: m.Exclusive, Args: m.Arguments,
 	}
 	if !m.NoWait {
-		r.OnOk = func(tag string) { c.eng.Out.Send(ch.id, &wire.BasicConsumeOk{ConsumerTag: tag}) }
+		r.OnOk = func(tag string) { c.eng.Send(ch.id, &wire.BasicConsumeOk{ConsumerTag: tag}) }
 	}
 	return ch.eng.Consume(r)
 }

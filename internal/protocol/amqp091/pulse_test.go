@@ -3,7 +3,6 @@ package amqp091
 import (
 	"io"
 	"net"
-	"runtime"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -132,19 +131,6 @@ func TestHeartbeatsUnread(t *testing.T) {
 		close(server.resumed)
 		<-gone
 	})
-}
-
-// TestHasUnread: a socket reports whether data waits in it.
-func TestHasUnread(t *testing.T) {
-	client, server := socketPair(t)
-	if hasUnread(server) {
-		t.Error("data waits although nothing was sent")
-	}
-	if runtime.GOOS != "linux" {
-		return // unknown there
-	}
-	client.Write([]byte{1})
-	eventually(t, "data waits", func() bool { return hasUnread(server) })
 }
 
 // TestHeartbeatsBesideTraffic: neither a heartbeat nor an answer of the server counts

@@ -11,6 +11,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/engine/memory"
+	"github.com/warrenmq/warren/internal/server/output"
 	"github.com/warrenmq/warren/internal/storage/store"
 	"github.com/warrenmq/warren/internal/storage/vfs"
 )
@@ -36,9 +37,7 @@ func contentsOf(t testing.TB, c *Conn) map[uint64][]byte {
 		body = nil
 	}
 	for {
-		c.Out.mu.Lock()
-		empty := len(c.Out.buf) == 0 || c.Out.closed
-		c.Out.mu.Unlock()
+		empty := gathered(c) == 0
 		if empty {
 			flush()
 			return got
@@ -60,7 +59,7 @@ func contentsOf(t testing.TB, c *Conn) map[uint64][]byte {
 			}
 		}
 		if done() {
-			c.Refill()
+			c.Refill(nil)
 		}
 	}
 }
@@ -175,7 +174,7 @@ func TestLargeBodiesInOrder(t *testing.T) {
 	ch.conn.Flush()
 	conn, taker := open(t, e)
 	consume(t, taker, Consume{Queue: "q", Tag: "t"})
-	if n := len(conn.Out.bodies); n > memory.OutputBudgetBytes/bodyHeldBytes {
+	if _, n, _ := (output.Probe{Queue: conn.Out}).State(); n > memory.OutputBudgetBytes/output.BodyHeldBytes {
 		t.Errorf("%d bodies wait at once", n)
 	}
 	next := uint64(1)
@@ -195,7 +194,7 @@ func TestLargeBodiesInOrder(t *testing.T) {
 		}
 		conn.Flush()
 	}
-	if held := conn.Out.held.Load(); held != 0 {
+	if held := conn.Out.Held(); held != 0 {
 		t.Errorf("%d bytes are held", held)
 	}
 	probe(e).Janitor().Round()
@@ -374,7 +373,7 @@ func TestDamagedBlobIsNeverDelivered(t *testing.T) {
 				for id, body := range contentsOf(t, conn) {
 					t.Errorf("message %d has come with %d bytes", id, len(body))
 				}
-				if !conn.Out.closed {
+				if _, _, closed := (output.Probe{Queue: conn.Out}).State(); !closed {
 					t.Error("the connection goes on after half a body")
 				}
 				conn.Close()

@@ -6,7 +6,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/wire"
-	"github.com/warrenmq/warren/internal/engine/uploads"
+	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/storage/store"
 	"github.com/warrenmq/warren/internal/storage/vfs"
 )
@@ -24,7 +24,7 @@ func TestLargeTransientBodies(t *testing.T) {
 	for _, q := range []string{"durable", "passing"} {
 		must(t, ch.BindQueue(&wire.QueueBind{Queue: q, Exchange: "amq.fanout"}))
 	}
-	p := publishing{exchange: "amq.fanout", id: 7, bodyBytes: uploads.TransientTimes * uploads.LargeBytes}
+	p := publishing{exchange: "amq.fanout", id: 7, bodyBytes: engine.TransientTimes * engine.LargeBytes}
 	must(t, send(ch, p))
 	must(t, ch.SelectTx())
 	p.id = 8
@@ -53,7 +53,7 @@ func TestLargeTransientBodies(t *testing.T) {
 			if must(t, err); !ok {
 				t.Fatalf("queue %s has only %d messages", name, i)
 			}
-			p.id, p.bodyBytes = id, uploads.TransientTimes*uploads.LargeBytes
+			p.id, p.bodyBytes = id, engine.TransientTimes*engine.LargeBytes
 			if id == 9 {
 				p = small
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/engine/memory"
+	"github.com/warrenmq/warren/internal/server/output"
 )
 
 // clientBytes is what the clients of an engine hold, by its budget.
@@ -37,7 +38,7 @@ func TestBudgetCountsOutput(t *testing.T) {
 			break
 		}
 	}
-	if n := clientBytes(e) - before; n > 2*keptBufferBytes {
+	if n := clientBytes(e) - before; n > 2*output.KeptBufferBytes {
 		t.Errorf("%d bytes count after all was written", n)
 	}
 	slow.Close()
@@ -106,7 +107,7 @@ func TestTightOutput(t *testing.T) {
 	}
 	slow, taker := open(t, e)
 	consume(t, taker, Consume{Queue: "q", Tag: "t", NoAck: true})
-	if n := slow.Out.held.Load(); n > memory.TightOutputBytes+2000 {
+	if n := slow.Out.Held(); n > memory.TightOutputBytes+2000 {
 		t.Errorf("%d bytes gather", n)
 	}
 	got := 0
@@ -217,7 +218,7 @@ func TestLargeMessagesWaitForRoom(t *testing.T) {
 		}
 		got = countOf[*wire.BasicDeliver](list)
 		if done() || len(b) == 0 {
-			reading.Refill()
+			reading.Refill(nil)
 		}
 	}
 	reading.Close()

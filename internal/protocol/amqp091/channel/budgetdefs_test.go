@@ -9,6 +9,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
+	"github.com/warrenmq/warren/internal/server/delivery"
 	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
@@ -81,7 +82,7 @@ func TestDefinitionsOfADirectoryCount(t *testing.T) {
 	fsys := vfs.NewMem()
 	shop := catalog.VHost{}.Entry("shop")
 	e := openConfigured(t, fsys, catalog.VHost{}.Entry("/"), shop, userEntry("guest"))
-	c, err := Open(e, "shop", Info{User: "guest"})
+	c, err := Open(e, "shop", delivery.Info{User: "guest"})
 	must(t, err)
 	ch := c.OpenChannel(1)
 	large := amqp.Table{{Key: "x-note", Value: strings.Repeat("n", 60_000)}}

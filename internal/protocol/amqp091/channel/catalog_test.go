@@ -9,6 +9,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
+	"github.com/warrenmq/warren/internal/server/delivery"
 	"github.com/warrenmq/warren/internal/storage/store"
 	"github.com/warrenmq/warren/internal/storage/vfs"
 )
@@ -53,7 +54,7 @@ func TestCatalogSurvivesACrash(t *testing.T) {
 			e := openConfigured(t, fsys, root, guest)
 			change(t, e, remove(guest), put(anna), put(catalog.VHost{Description: "d"}.Entry("shop")))
 			change(t, e, put(catalog.Permission{Configure: "^q$", Read: "^a"}.Entry("shop", "anna")))
-			c, err := Open(e, "shop", Info{User: "anna"})
+			c, err := Open(e, "shop", delivery.Info{User: "anna"})
 			must(t, err)
 			declare(t, c.OpenChannel(1), &wire.QueueDeclare{Queue: "q", Durable: true})
 			if checkpointed {
@@ -88,7 +89,7 @@ func TestDeletedVHost(t *testing.T) {
 	fsys := vfs.NewMem()
 	root, shop := catalog.VHost{}.Entry("/"), catalog.VHost{}.Entry("shop")
 	e := openConfigured(t, fsys, root, shop, userEntry("anna"))
-	c, err := Open(e, "shop", Info{User: "anna", FrameMax: 131072, CancelNotify: true})
+	c, err := Open(e, "shop", delivery.Info{User: "anna", FrameMax: 131072, CancelNotify: true})
 	must(t, err)
 	ch := c.OpenChannel(1)
 	must(t, ch.DeclareExchange(&wire.ExchangeDeclare{Exchange: "x", Type: "fanout", Durable: true}))
@@ -117,7 +118,7 @@ func TestDeletedVHost(t *testing.T) {
 			return err
 		}(),
 		"an exchange": ch.DeclareExchange(&wire.ExchangeDeclare{Exchange: "new", Type: "direct", Durable: true}),
-		"opening":     func() *amqp.Error { _, err := Open(e, "shop", Info{}); return err }(),
+		"opening":     func() *amqp.Error { _, err := Open(e, "shop", delivery.Info{}); return err }(),
 	} {
 		if err == nil || err.Text != "vhost shop not found" {
 			t.Errorf("%s in it: %v", what, err)

@@ -1,8 +1,6 @@
 package channel
 
 import (
-	"sync/atomic"
-
 	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/session"
@@ -10,156 +8,129 @@ import (
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/engine/queues"
+	"github.com/warrenmq/warren/internal/server/delivery"
 )
 
-// Channel is one open channel. Only the connection's reader goroutine calls its methods, apart from
-// those of engine.PublishSink.
+// Conn is the session of an AMQP 0-9-1 client.
+type Conn struct {
+	*delivery.Session
+	FrameMax uint32 // negotiated, 0 for no limit
+	// CloseChannel makes the connection's reader close a channel with an error, unless it is closed by
+	// then. It is called by any goroutine, without locks. It may be nil.
+	CloseChannel func(*Channel, *amqp.Error)
+}
+
+// Open adds a connection without a socket to a virtual host.
+func Open(e *engine.Engine, vhost string, info delivery.Info) (*Conn, *amqp.Error) {
+	s, err := delivery.Open(e, vhost, info)
+	if err != nil {
+		return nil, err
+	}
+	return &Conn{Session: s, FrameMax: info.FrameMax}, nil
+}
+
+// Send appends a method frame to the output.
+func (c *Conn) Send(channel uint16, m wire.Method) {
+	c.Out.Append(func(dst []byte) []byte { return wire.AppendMethodFrame(dst, channel, m) })
+}
+
+// Channel is one open channel.
 type Channel struct {
-	*engine.Publisher
-	conn   *Conn
-	target message.Target
-
-	// Under conn.Out.mu:
-	unacked   session.Unacked[queues.Out]
-	late      int // those of unacked that are back in their queues: see TimeOut
-	consumers map[string]*Consumer
-	closed    bool
-	counts    status.Counts // without what the publisher counts
-	meter     *status.Meter // nil until somebody asks for the status
-	replyTag  string        // tag of the consumer of direct replies
-	hasReply  bool          // there is such a consumer
-
-	leaving []*Consumer // taken off their queues by detach
-
-	// Prefetch. limit and held are for the whole channel (basic.qos with global=true). nextLimit is
-	// the limit that a new consumer gets (global=false).
-	nextLimit int32 // written under conn.Out.mu
-	limit     atomic.Int32
-	held      atomic.Int32
-	// line has the consumers that wait because of limit, in order. It is guarded by conn.Out.mu.
-	// blockedByChannel says whether there are any.
-	line             []*Consumer
-	blockedByChannel atomic.Bool
-	turns            map[*queues.Queue]*turn // of the queues that the channel consumes from
-
-	gets map[*queues.Queue]*queues.Source // deliveries by basic.get
-
+	*delivery.Group
+	conn      *Conn
+	target    message.Target
+	replyTag  string // of the consumer of direct replies; empty without one
 	lastQueue string // the last queue declared on this channel
 }
 
-// Number is the channel's number in its connection.
-func (ch *Channel) Number() uint16 { return ch.target.Channel }
-
 // OpenChannel opens the channel with that number, which must not be open.
 func (c *Conn) OpenChannel(id uint16) *Channel {
-	ch := &Channel{
-		conn:      c,
-		target:    message.Target{Channel: id, FrameMax: c.info.FrameMax},
-		consumers: make(map[string]*Consumer),
-	}
-	ch.Publisher = c.NewPublisher(ch, id)
-	c.Out.mu.Lock()
-	c.channels[id] = ch
-	c.Out.mu.Unlock()
-	c.Alarm().Budget.Channels.Add(channelTakesBytes)
-	c.CountChannel(id, true)
+	ch := &Channel{conn: c, target: message.Target{Channel: id, FrameMax: c.FrameMax}}
+	ch.Group = c.NewGroup(id, ch)
 	return ch
 }
 
-// detach takes the channel's consumers off their queues. Auto-delete queues that are unused because
-// of that are not deleted before Close.
-func (ch *Channel) detach() {
-	c := ch.conn
-	o := c.Out
-	o.mu.Lock()
-	for _, x := range ch.consumers {
-		ch.leaving = append(ch.leaving, x)
-		c.Alarm().Budget.Channels.Add(-x.memoryBytes())
-		c.ConsumerDeleted(ch.target.Channel, x.src.Queue.Name(), x.tag)
+// TimedOut implements delivery.Owner.
+func (ch *Channel) TimedOut(why *amqp.Error) {
+	if ch.conn.CloseChannel != nil {
+		ch.conn.CloseChannel(ch, why)
 	}
-	clear(ch.consumers)
-	for _, x := range ch.line {
-		x.blockedByChannel = false
-	}
-	ch.line = nil
-	ch.blockedByChannel.Store(false)
-	o.mu.Unlock()
-	w := &c.Worker
-	w.Begin()
-	for _, x := range ch.leaving {
-		x.src.Queue.Unsubscribe(w, &x.qc)
-	}
-	w.Finish()
 }
-
-// Close closes the channel. Its consumers end, and its unacked messages return to their queues as
-// failed deliveries.
-func (ch *Channel) Close() {
-	c := ch.conn
-	c.Flush()
-	c.Out.mu.Lock()
-	delete(c.channels, ch.target.Channel)
-	c.Out.mu.Unlock()
-	c.Alarm().Budget.Channels.Add(-channelTakesBytes)
-	c.CountChannel(ch.target.Channel, false)
-	// Consumers go first, so that returned messages do not come straight back to this channel.
-	ch.detach()
-	o := c.Out
-	w := &c.Worker
-	w.Begin()
-	o.mu.Lock()
-	ch.closed = true
-	back := ch.withoutLate(ch.unacked.TakeAll(nil))
-	o.mu.Unlock()
-	if ch.InTx() {
-		settled, _ := ch.Rollback() // fails only without a transaction
-		back = append(back, settled...)
-	}
-	ch.settle(w, back, queues.Fail)
-	ch.Publisher.Close()
-	for _, x := range ch.leaving {
-		x.src.Queue.DeleteIfUnused(w)
-	}
-	w.Finish()
-}
-
-// Qos sets the prefetch limit: that of the whole channel if global, else that of consumers that
-// start from now on (RabbitMQ documentation, "Consumer Prefetch").
-func (ch *Channel) Qos(prefetch uint16, global bool) {
-	if !global {
-		ch.conn.Out.mu.Lock()
-		ch.nextLimit = int32(prefetch)
-		ch.conn.Out.mu.Unlock()
-		return
-	}
-	ch.limit.Store(int32(prefetch))
-	w := &ch.conn.Worker
-	w.Begin()
-	ch.resumeBlocked(w)
-	w.Finish()
-}
-
-// CommitTx is tx.commit; see engine.Publisher.CommitTx.
-func (ch *Channel) CommitTx(onOk func()) *amqp.Error { return ch.Publisher.CommitTx(ch.Settled, onOk) }
 
 // Confirmed implements engine.PublishSink.
 func (ch *Channel) Confirmed(outcomes []engine.Outcome) (open bool) {
-	o := ch.conn.Out
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.closed || ch.closed {
-		return false
+	return ch.Append(func(dst []byte) []byte {
+		for len(outcomes) > 0 {
+			var x session.Confirm
+			x, outcomes = session.NextConfirm(outcomes)
+			dst = wire.AppendConfirm(dst, ch.target.Channel, x.Seq, x.Multiple, x.Nack)
+		}
+		return dst
+	})
+}
+
+// Returned implements engine.PublishSink. It sends basic.return.
+func (ch *Channel) Returned(_ uint64, why status.Result, m queues.Message) {
+	if why == status.Duplicate {
+		ch.Return(m, duplicate{ch})
+	} else {
+		ch.Return(m, unroutable{ch})
 	}
-	if len(outcomes) == 0 {
-		return true
+}
+
+// Consume has the arguments of basic.consume.
+type Consume struct {
+	Queue     string // empty: the channel's last declared queue
+	Tag       string // empty: the broker chooses
+	NoAck     bool
+	Exclusive bool
+	Args      amqp.Table
+	// OnOk is called with the consumer's tag before the first delivery can be sent. It sends
+	// consume-ok.
+	OnOk func(tag string)
+}
+
+// Consume starts a consumer.
+func (ch *Channel) Consume(r Consume) *amqp.Error {
+	if r.Tag == "" {
+		r.Tag = engine.ServerName("amq.ctag-")
 	}
-	before := len(o.buf)
-	for len(outcomes) > 0 {
-		var x session.Confirm
-		x, outcomes = session.NextConfirm(outcomes)
-		o.buf = wire.AppendConfirm(o.buf, ch.target.Channel, x.Seq, x.Multiple, x.Nack)
+	if r.Queue == engine.DirectReplyTo {
+		return ch.consumeReply(r)
 	}
-	o.held.Add(int64(len(o.buf) - before))
-	o.wake()
-	return true
+	find := ch.findQueue
+	if v, _ := r.Args.Get(message.MoveHeader); v == true && !r.NoAck {
+		find = ch.conn.FindQueueToMove // also the queue in which an exchange delays messages
+	}
+	q, err := find(r.Queue)
+	if err != nil {
+		return err
+	}
+	return ch.Subscribe(q, delivery.Options{Tag: r.Tag, NoAck: r.NoAck, Exclusive: r.Exclusive, Args: r.Args, OnOk: r.ok}, &consumer{ch.target, r.Tag})
+}
+
+func (r Consume) ok() {
+	if r.OnOk != nil {
+		r.OnOk(r.Tag)
+	}
+}
+
+// Cancel ends a consumer. Its unacked deliveries stay unacked. An unknown tag is no error.
+func (ch *Channel) Cancel(tag string) {
+	if tag != "" && tag == ch.replyTag {
+		ch.ReceiveReplies(nil)
+		ch.replyTag = ""
+		return
+	}
+	ch.Group.Cancel(tag)
+}
+
+// Get polls a queue (basic.get). It sends get-ok with the message; ok is false
+// if the queue is empty.
+func (ch *Channel) Get(name string, noAck bool) (ok bool, err *amqp.Error) {
+	q, err := ch.findQueue(name)
+	if err != nil {
+		return false, err
+	}
+	return ch.Group.Get(q, noAck, polled{ch})
 }

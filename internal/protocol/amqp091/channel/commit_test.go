@@ -196,10 +196,11 @@ func TestOpenTransactionsTogether(t *testing.T) {
 		}
 		other.Close()
 		end(large)
-		if _, err := begin(12, 30); err != nil {
+		next, err := begin(12, 30)
+		if err != nil {
 			t.Errorf("round %d: after the end of the first: %v", round, err)
 		}
-		conn.Channel(12).Close()
+		next.Close()
 		if n := probe(e).Alarm().Budget.InTx.Load(); n != 0 {
 			t.Fatalf("round %d: %d bytes are counted still", round, n)
 		}

@@ -249,12 +249,8 @@ func (d *driver) get(s *crashClient) {
 }
 
 func (s *crashClient) outOnly() (tags []uint64) {
-	o := s.c.Out
-	o.mu.Lock()
-	defer o.mu.Unlock()
 	for _, tag := range s.tags {
-		if list, ok := s.ch.unacked.Settle(nil, tag, false); ok {
-			s.ch.unacked.Restore(tag, list[0])
+		if _, ok := inside(s.ch).Unacked(tag); ok {
 			tags = append(tags, tag)
 		}
 	}
@@ -361,16 +357,12 @@ func (d *driver) settleInTx(s *crashClient, name string) bool {
 	case 2:
 		return true // stays out
 	}
-	o := s.c.Out
-	o.mu.Lock()
-	list, ok := s.ch.unacked.Settle(nil, tag, false)
-	s.ch.unacked.Restore(tag, list[0])
-	o.mu.Unlock()
+	unacked, ok := inside(s.ch).Unacked(tag)
 	if !ok {
 		panic("a delivery is out and is not")
 	}
-	at := place{list[0].From.Queue.ID(), list[0].Seq}
-	if id := d.o.ids[at]; id&idPersistent != 0 && list[0].From.Queue.Durable() {
+	at := place{unacked.From.Queue.ID(), unacked.Seq}
+	if id := d.o.ids[at]; id&idPersistent != 0 && unacked.From.Queue.Durable() {
 		if s.ended == nil {
 			s.ended = map[place]uint64{}
 		}

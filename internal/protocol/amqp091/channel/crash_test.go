@@ -17,6 +17,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/engine/queues"
+	"github.com/warrenmq/warren/internal/server/delivery"
 	"github.com/warrenmq/warren/internal/storage/vfs"
 	"github.com/warrenmq/warren/internal/testkit/effort"
 )
@@ -392,7 +393,7 @@ func (d *driver) end() []crash {
 
 func (d *driver) connect(s **crashClient) *crashClient {
 	if *s == nil {
-		c, err := Open(d.e, "/", Info{User: "guest", FrameMax: 131072, CancelNotify: true})
+		c, err := Open(d.e, "/", delivery.Info{User: "guest", FrameMax: 131072, CancelNotify: true})
 		if err != nil {
 			panic(err)
 		}
@@ -430,9 +431,7 @@ func (s *crashClient) ok(err *amqp.Error) bool {
 // read takes what the broker has sent, and reports whether that was anything.
 func (s *crashClient) read() (any bool) {
 	for ; ; any = true {
-		s.c.Out.mu.Lock()
-		empty := len(s.c.Out.buf) == 0
-		s.c.Out.mu.Unlock()
+		empty := gathered(s.c) == 0
 		if empty {
 			return any
 		}
@@ -445,7 +444,7 @@ func (s *crashClient) read() (any bool) {
 			panic(err)
 		}
 		if done() {
-			s.c.Refill()
+			s.c.Refill(nil)
 		}
 		for _, m := range list {
 			s.receive(m.method)

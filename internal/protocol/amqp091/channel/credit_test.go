@@ -174,9 +174,7 @@ func TestCancelledConsumersLeaveTheLine(t *testing.T) {
 		consume(t, s.ch, Consume{Queue: "a", Tag: "a1"})
 		s.ch.Cancel("a1")
 	}
-	s.c.Out.mu.Lock()
-	n := len(s.ch.line)
-	s.c.Out.mu.Unlock()
+	_, _, n, _ := inside(s.ch).Counts()
 	if n != 1 {
 		t.Errorf("%d consumers wait, want the one that is there", n)
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/engine/queues"
+	"github.com/warrenmq/warren/internal/server/delivery"
+	"github.com/warrenmq/warren/internal/server/output"
 	"github.com/warrenmq/warren/internal/storage/store"
 )
 
@@ -139,7 +141,7 @@ func TestRefillIsFair(t *testing.T) {
 			if seen != total {
 				t.Errorf("%d messages delivered, want %d", seen, total)
 			}
-			if held := c.Out.held.Load(); held != 0 {
+			if held := c.Out.Held(); held != 0 {
 				t.Errorf("%d bytes of output budget are held with nothing to write", held)
 			}
 		})
@@ -187,7 +189,7 @@ func TestTimersHoldOneEntryForEachQueue(t *testing.T) {
 func TestGetForgetsQueues(t *testing.T) {
 	e := newTestEngine(t, engine.Config{})
 	c, ch := open(t, e)
-	for i := range 3 * maxGetSources {
+	for i := range 3 * delivery.MaxGetSources {
 		name := fmt.Sprint(i)
 		declare(t, ch, &wire.QueueDeclare{Queue: name})
 		must(t, send(ch, publishing{key: name, id: 1}))
@@ -196,8 +198,8 @@ func TestGetForgetsQueues(t *testing.T) {
 			t.Fatalf("Get(%s) = %t, %v", name, ok, err)
 		}
 	}
-	if len(ch.gets) > maxGetSources {
-		t.Errorf("%d queues are remembered, want at most %d", len(ch.gets), maxGetSources)
+	if _, _, _, polled := inside(ch).Counts(); polled > delivery.MaxGetSources {
+		t.Errorf("%d queues are remembered, want at most %d", polled, delivery.MaxGetSources)
 	}
 	must(t, ch.Ack(0, true))
 	c.Flush()
@@ -278,14 +280,16 @@ func queueNamed(e *engine.Engine, name string) *queues.Queue {
 // closesLate is a consumer whose connection ends just after it has taken its second
 // message, which is not written yet.
 type closesLate struct {
-	*Consumer
+	queues.Consumer
+	qc    *queue.Consumer
+	out   *output.Queue
 	taken int
 }
 
 func (c *closesLate) Take(bodyBytes int) bool {
 	ok := c.Consumer.Take(bodyBytes)
 	if c.taken++; c.taken == 2 {
-		c.ch.conn.Out.Close()
+		c.out.Close()
 	}
 	return ok
 }
@@ -305,9 +309,9 @@ func TestDeliveryTakenBackGoesToAnotherConsumer(t *testing.T) {
 	consume(t, dyingCh, Consume{Queue: "q", Tag: "dying"})
 	consume(t, aliveCh, Consume{Queue: "q", Tag: "alive"})
 	q := queueNamed(e, "q")
+	late := inside(dyingCh).Consumers()["dying"]
 	q.Lock()
-	late := dyingCh.consumers["dying"]
-	late.qc.Gate = &closesLate{Consumer: late}
+	late.Gate = &closesLate{Consumer: late.Gate.(queues.Consumer), qc: late, out: dying.Out}
 	q.Unlock()
 	_, pch := open(t, e)
 	for id := range uint64(4) {
@@ -365,7 +369,7 @@ func TestSlowReadersMissNothing(t *testing.T) {
 				}
 				got.Add(int64(countOf[*wire.BasicDeliver](list)))
 				if done() {
-					c.Refill()
+					c.Refill(nil)
 				}
 			}
 		})
@@ -411,11 +415,11 @@ func TestRouteCacheIsBoundedByQueues(t *testing.T) {
 		declare(t, ch, &wire.QueueDeclare{Queue: fmt.Sprint(i), Arguments: arguments("x-max-length", 1)})
 		must(t, ch.BindQueue(&wire.QueueBind{Queue: fmt.Sprint(i), Exchange: "amq.fanout"}))
 	}
-	_, most := probe(e).Routes(c.Session)
+	_, most := probe(e).Routes(c.Session.Session)
 	for i := range 2 * most / queues {
 		must(t, send(ch, publishing{exchange: "amq.fanout", key: fmt.Sprint(i), id: 1}))
 		c.Flush()
-		if n, _ := probe(e).Routes(c.Session); n*queues > most {
+		if n, _ := probe(e).Routes(c.Session.Session); n*queues > most {
 			t.Fatalf("%d queues in the route cache, want at most %d", n*queues, most)
 		}
 	}

@@ -6,16 +6,15 @@ import (
 
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
+	"github.com/warrenmq/warren/internal/server/output"
 	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // byLoop makes a connection one of an event loop. The test is the loop, and leave is called when the reader is about to
 // wait.
-func byLoop(c *Conn, list *FlushList, leave func()) {
-	c.ServeByLoops(list, func(b []byte) int { return len(b) }, leave)
-	c.Out.mu.Lock()
-	c.Out.waiting = true // as a writer does that has nothing to do
-	c.Out.mu.Unlock()
+func byLoop(c *Conn, list *output.FlushList, leave func()) {
+	c.Out.ServeByLoops(list, func(b []byte) int { return len(b) }, c.Refill, leave)
+	output.Probe{Queue: c.Out}.Idle()
 }
 
 // consumeMoreThanFits makes a consumer of queue q, with more messages than the connection has room for.
@@ -35,7 +34,7 @@ func TestSyncerHandsOutNothing(t *testing.T) {
 	e := newTestEngine(t, engine.Config{})
 	c, ch := open(t, e)
 	woken := 0
-	list := NewFlushList(func() { woken++ })
+	list := output.NewFlushList(func() { woken++ })
 	byLoop(c, list, func() {})
 	consumeMoreThanFits(t, c, ch)
 	ready := func() int { return e.Queue("/", "q").Status().Ready }
@@ -61,12 +60,12 @@ func TestSyncerHandsOutNothing(t *testing.T) {
 func TestRefillHoldsNoLoop(t *testing.T) {
 	e := newTestEngine(t, engine.Config{})
 	c, ch := open(t, e)
-	list := NewFlushList(func() {})
+	list := output.NewFlushList(func() {})
 	byLoop(c, list, func() {})
 	consumeMoreThanFits(t, c, ch)
 	var order []string
 	note := func(what string) func() { return func() { order = append(order, what) } }
-	c.writer.Later(note("wait"))
+	inside(ch).Writer().Later(note("wait"))
 	list.Write(func() (goOn func()) { note("leave")(); return note("go on") })
 	if want := []string{"leave", "wait", "go on"}; !slices.Equal(order, want) {
 		t.Errorf("%q, want %q", order, want)
@@ -79,7 +78,7 @@ func TestStreamHoldsNoLoop(t *testing.T) {
 	defer e.Abandon()
 	c, ch := open(t, e)
 	left := 0
-	byLoop(c, NewFlushList(func() {}), func() { left++ })
+	byLoop(c, output.NewFlushList(func() {}), func() { left++ })
 	declare(t, ch, &wire.QueueDeclare{Queue: "s", Durable: true, Arguments: arguments("x-queue-type", "stream")})
 	left = 0
 	for id := range uint64(80) {

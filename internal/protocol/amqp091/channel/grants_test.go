@@ -8,6 +8,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/exchange"
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
+	"github.com/warrenmq/warren/internal/server/delivery"
 )
 
 // asked are grants like those of a server that is asked each time. It is down at first.
@@ -39,7 +40,7 @@ func TestPublishingWhereAServerDecides(t *testing.T) {
 	declare(t, admin, &wire.QueueDeclare{Queue: "q"})
 	arrived := func() int { return e.Queue("/", "q").Status().Ready }
 	server := &asked{early: func() {}}
-	c, err := Open(e, "/", Info{User: "anna", Grants: server, FrameMax: 131072})
+	c, err := Open(e, "/", delivery.Info{User: "anna", Grants: server, FrameMax: 131072})
 	must(t, err)
 	defer c.Close()
 	ch := c.OpenChannel(1)
@@ -73,7 +74,7 @@ func TestDelayNeedsRightsFromAServer(t *testing.T) {
 	must(t, admin.DeclareExchange(&wire.ExchangeDeclare{Exchange: "x", Type: "x-delayed-message", Arguments: arguments("x-delayed-type", "topic")}))
 	later := publishing{exchange: "x", key: "a", id: 1, headers: amqp.Table{{Key: "x-delay", Value: int32(1000)}}}
 	must(t, send(admin, later)) // the first one makes the queue
-	c, err := Open(e, "/", Info{User: "anna", Grants: noTopics{}, FrameMax: 131072})
+	c, err := Open(e, "/", delivery.Info{User: "anna", Grants: noTopics{}, FrameMax: 131072})
 	must(t, err)
 	defer c.Close()
 	refused(t, "a delayed message", send(c.OpenChannel(1), later))

@@ -14,6 +14,8 @@ import (
 	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
+	"github.com/warrenmq/warren/internal/server/delivery"
+	"github.com/warrenmq/warren/internal/server/output"
 )
 
 // handClock is a clock that a test moves.
@@ -164,7 +166,7 @@ func drain(t testing.TB, c *Conn) (list []received) {
 
 // turn is one turn of a connection's writer: what it writes, bodies from blobs
 // included. If such a one cannot be read the connection is gone, and ok is false.
-func writeTurn(o *WriteQueue) (b []byte, done func() (refill bool), ok bool) {
+func writeTurn(o *output.Queue) (b []byte, done func() (refill bool), ok bool) {
 	gathered, body, ok := o.Next()
 	if !ok {
 		return nil, nil, false
@@ -220,12 +222,19 @@ func framedBytes(rec message.Record) int {
 	return n
 }
 
+// gathered is how many bytes wait for a connection's writer; 0 once its output is closed.
+func gathered(c *Conn) int {
+	n, _, _ := output.Probe{Queue: c.Out}.State()
+	return n
+}
+
+// inside looks into a channel.
+func inside(ch *Channel) delivery.Probe { return delivery.Probe{Group: ch.Group} }
+
 // drainOnce is one turn of the writer. any is false if there was nothing.
 func drainOnce(t testing.TB, c *Conn) (list []received, any bool) {
 	t.Helper()
-	c.Out.mu.Lock()
-	empty := len(c.Out.buf) == 0 || c.Out.closed
-	c.Out.mu.Unlock()
+	empty := gathered(c) == 0
 	if empty {
 		return nil, false
 	}
@@ -238,7 +247,7 @@ func drainOnce(t testing.TB, c *Conn) (list []received, any bool) {
 		t.Fatal(err)
 	}
 	if done() {
-		c.Refill()
+		c.Refill(nil)
 	}
 	return list, true
 }
@@ -246,7 +255,7 @@ func drainOnce(t testing.TB, c *Conn) (list []received, any bool) {
 // open connects and opens channel 1.
 func open(t testing.TB, e *engine.Engine) (*Conn, *Channel) {
 	t.Helper()
-	c, err := Open(e, "/", Info{User: "guest", FrameMax: 131072, CancelNotify: true})
+	c, err := Open(e, "/", delivery.Info{User: "guest", FrameMax: 131072, CancelNotify: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -125,15 +125,16 @@ func (w *world) checkLedger() {
 func (c *client) checkAtRest() {
 	t := c.w.t
 	for id, m := range c.channels {
-		if n := m.ch.held.Load(); n != 0 {
+		held, unacked, _, _ := inside(m.ch).Counts()
+		if n := held; n != 0 {
 			t.Errorf("channel %d: %d deliveries count against its prefetch, none is out", id, n)
 		}
-		if n := m.ch.unacked.Len(); n != 0 {
+		if n := unacked; n != 0 {
 			t.Errorf("channel %d: %d deliveries unacknowledged, none is out", id, n)
 		}
-		for _, x := range m.ch.consumers {
-			if n := x.held.Load(); n != 0 {
-				t.Errorf("channel %d, consumer %s: %d deliveries count against its prefetch, none is out", id, x.tag, n)
+		for tag, x := range inside(m.ch).Consumers() {
+			if n := x.Gate.Held(); n != 0 {
+				t.Errorf("channel %d, consumer %s: %d deliveries count against its prefetch, none is out", id, tag, n)
 			}
 		}
 		if m.confirmed != m.published && m.confirming {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/wire"
+	"github.com/warrenmq/warren/internal/server/delivery"
 )
 
 // client is one connection after the other.
@@ -60,7 +61,7 @@ func newClient(w *world, number, seed uint64) *client {
 }
 
 func (c *client) connect() {
-	conn, err := Open(c.w.e, "/", Info{User: "guest", FrameMax: 131072, CancelNotify: true})
+	conn, err := Open(c.w.e, "/", delivery.Info{User: "guest", FrameMax: 131072, CancelNotify: true})
 	must(c.w.t, err)
 	c.conn, c.channels, c.inbox = conn, map[uint16]*model{}, nil
 	if !c.w.inTurn {
@@ -78,7 +79,7 @@ func (c *client) connect() {
 				c.inbox = append(c.inbox, list...)
 				c.mu.Unlock()
 				if done() {
-					conn.Refill()
+					conn.Refill(nil)
 				}
 			}
 		})
@@ -409,13 +410,7 @@ func (m *model) arrived(queue, key string, id, tag uint64) {
 
 // awaits reports whether the broker has that delivery as unacknowledged.
 func (m *model) awaits(tag uint64) bool {
-	o := m.ch.conn.Out
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	list, ok := m.ch.unacked.Settle(nil, tag, false)
-	if ok {
-		m.ch.unacked.Restore(tag, list[0])
-	}
+	_, ok := inside(m.ch).Unacked(tag)
 	return ok
 }
 
@@ -440,5 +435,5 @@ func (c *client) settleAll() (busy bool) {
 		}
 	}
 	c.conn.Flush()
-	return busy || c.conn.Out.held.Load() != 0
+	return busy || c.conn.Out.Held() != 0
 }

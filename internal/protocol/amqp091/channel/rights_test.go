@@ -9,6 +9,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/engine/queues"
+	"github.com/warrenmq/warren/internal/server/delivery"
 	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
@@ -17,7 +18,7 @@ func limited(t *testing.T, p catalog.Permission) (*engine.Engine, *Conn) {
 	t.Helper()
 	e := newTestEngine(t, engine.Config{})
 	change(t, e, put(catalog.User{Hashing: catalog.SHA256}.Entry("anna")), put(p.Entry("/", "anna")))
-	c, err := Open(e, "/", Info{User: "anna", FrameMax: 131072, CancelNotify: true})
+	c, err := Open(e, "/", delivery.Info{User: "anna", FrameMax: 131072, CancelNotify: true})
 	must(t, err)
 	t.Cleanup(c.Close)
 	return e, c
@@ -112,7 +113,7 @@ func TestLimits(t *testing.T) {
 		}
 	}
 	open := func() *amqp.Error {
-		again, err := Open(e, "/", Info{User: "anna"})
+		again, err := Open(e, "/", delivery.Info{User: "anna"})
 		if err == nil {
 			again.Close()
 		}
@@ -127,9 +128,9 @@ func TestLimits(t *testing.T) {
 	want("one too many there", open(), "NOT_ALLOWED - access to vhost '/' refused for user 'anna': connection limit (1) is reached")
 
 	change(t, e, put(limit(catalog.UserLimits, "max-channels", 1)))
-	want("a channel", c.RefusesChannel(), "")
+	want("a channel", c.RefusesGroup(), "")
 	ch := c.OpenChannel(1)
-	want("a second channel", c.RefusesChannel(),
+	want("a second channel", c.RefusesGroup(),
 		"NOT_ALLOWED - number of channels opened for user 'anna' has reached the maximum allowed user limit of 1")
 	change(t, e, put(limit(catalog.VHostLimits, "max-queues", 1)))
 	declare(t, ch, &wire.QueueDeclare{Queue: "a"})
@@ -137,7 +138,7 @@ func TestLimits(t *testing.T) {
 	_, err := ch.DeclareQueue(&wire.QueueDeclare{Queue: "b"})
 	want("a second queue", err, "PRECONDITION_FAILED - cannot declare queue 'b': queue limit in vhost '/' (1) is reached")
 	ch.Close()
-	want("a channel instead", c.RefusesChannel(), "")
+	want("a channel instead", c.RefusesGroup(), "")
 }
 
 // Permissions and limits survive a crash. So do queues above a limit that was set later,
@@ -171,7 +172,7 @@ func TestRightsAndLimitsSurviveACrash(t *testing.T) {
 	if _, err := ch.DeclareQueue(&wire.QueueDeclare{Queue: "more"}); err == nil {
 		t.Error("the limit did not survive")
 	}
-	c, err := Open(e, "/", Info{User: "anna", FrameMax: 131072})
+	c, err := Open(e, "/", delivery.Info{User: "anna", FrameMax: 131072})
 	must(t, err)
 	ch = c.OpenChannel(1)
 	must(t, send(ch, publishing{exchange: "amq.topic", key: "mine"}))

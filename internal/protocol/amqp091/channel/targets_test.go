@@ -11,6 +11,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/topology"
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine/policy"
+	"github.com/warrenmq/warren/internal/server/delivery"
 )
 
 // namesNothing are the arguments that take any text, although it is not the name of a queue or an exchange.
@@ -30,7 +31,7 @@ func TestArgumentsCannotNameWhatIsForbidden(t *testing.T) {
 	e, _ := limited(t, catalog.Permission{Configure: "^mine", Write: "^mine", Read: "^mine"})
 	check := func(arg string, declare func(ch *Channel, name string, args amqp.Table) *amqp.Error) {
 		try := func(name, value string) *amqp.Error {
-			c, err := Open(e, "/", Info{User: "anna", FrameMax: 131072})
+			c, err := Open(e, "/", delivery.Info{User: "anna", FrameMax: 131072})
 			must(t, err)
 			defer c.Close()
 			args := arguments(arg, value)

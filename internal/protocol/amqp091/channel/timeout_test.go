@@ -9,6 +9,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
+	"github.com/warrenmq/warren/internal/server/delivery"
 	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
@@ -121,11 +122,12 @@ func TestTimeoutClosesChannel(t *testing.T) {
 	clock := newHandClock()
 	e := newTestEngine(t, engine.Config{Clock: clock, ConsumerTimeout: time.Minute})
 	var closed []string
-	c, err := Open(e, "/", Info{User: "guest", FrameMax: 131072, CancelNotify: true, CloseChannel: func(ch *Channel, err *amqp.Error) {
+	c, err := Open(e, "/", delivery.Info{User: "guest", FrameMax: 131072, CancelNotify: true})
+	must(t, err)
+	c.CloseChannel = func(ch *Channel, err *amqp.Error) {
 		closed = append(closed, fmt.Sprint(ch.Number(), " ", err.Code))
 		ch.Close()
-	}})
-	must(t, err)
+	}
 	defer c.Close()
 	gone, polls, cancels := c.OpenChannel(1), c.OpenChannel(2), c.OpenChannel(3)
 	declareQuorum(t, gone, "gone")
