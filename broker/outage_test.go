@@ -29,7 +29,7 @@ func TestBackendOutageEnds(t *testing.T) {
 		if down.Load() {
 			w.WriteHeader(http.StatusBadGateway)
 		}
-		io.WriteString(w, "allow")
+		_, _ = io.WriteString(w, "allow")
 	}))
 	defer s.Close()
 	addr, _ := serving(t, askingAt(s.URL, broker.AuthHTTP{}))
@@ -53,7 +53,7 @@ func TestBackendOutageEnds(t *testing.T) {
 
 // TestBackendTLSRules: a server that breaks a rule of AuthTLS lets nobody in.
 func TestBackendTLSRules(t *testing.T) {
-	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "allow") }))
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "allow") }))
 	s.TLS, s.Config.ErrorLog = &tls.Config{MaxVersion: tls.VersionTLS12}, log.New(io.Discard, "", 0)
 	s.StartTLS()
 	defer s.Close()

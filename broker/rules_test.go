@@ -26,7 +26,7 @@ func TestServeTakesAListenerThatDoesTLSItself(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go s.Serve(l)
+	go func() { _ = s.Serve(l) }()
 	conn, err := amqp.DialTLS("amqps://guest:guest@"+l.Addr().String()+"/", s.ca.Trusting())
 	if err != nil {
 		t.Fatal(err)

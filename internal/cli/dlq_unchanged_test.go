@@ -25,7 +25,7 @@ func countsLooks(t *testing.T, url string) bool {
 	}
 	defer conn.Close()
 	var major, minor int
-	fmt.Sscanf(fmt.Sprint(conn.Properties["version"]), "%d.%d", &major, &minor)
+	_, _ = fmt.Sscanf(fmt.Sprint(conn.Properties["version"]), "%d.%d", &major, &minor)
 	return !mover.Extended(conn) && major*100+minor < 403
 }
 
@@ -128,7 +128,7 @@ func TestDeadLettersDoNotPushOutABacklog(t *testing.T) {
 	if _, err := c.Channel.QueueDeclare(bounded, true, false, false, false, amqp.Table{"x-max-length": int32(3)}); err != nil {
 		t.Fatal(err)
 	}
-	defer c.Channel.QueueDelete(bounded, false, false, false)
+	defer func() { _, _ = c.Channel.QueueDelete(bounded, false, false, false) }()
 	sent, says := 3, "refused by the broker"
 	if os.Getenv(clitest.PeerEnv) != "" { // RabbitMQ only shows it afterwards
 		sent, says = 4, "seems to be full"

@@ -82,7 +82,7 @@ func TestMigrateKeepsWhatAConsumerSees(t *testing.T) {
 	if first.Exchange != "events" || second.RoutingKey != "order.paid" || second.UserId != "guest" {
 		t.Errorf("on the way back: %+v, %+v", first, second)
 	}
-	if second.Exchange != "events" && !(strings.HasPrefix(said, "note:") && strings.Contains(said, "consumers see the exchange "+second.Exchange)) {
+	if second.Exchange != "events" && (!strings.HasPrefix(said, "note:") || !strings.Contains(said, "consumers see the exchange "+second.Exchange)) {
 		t.Errorf("the exchange has become %q, and it only says: %s", second.Exchange, said)
 	}
 	peer.send(ch, second.Exchange, second.RoutingKey, amqp.Publishing{Body: []byte("retry")})

@@ -174,7 +174,7 @@ func (s *objectStore) answerPart(w http.ResponseWriter, r *http.Request, most in
 	s.plain.ServeHTTP(answer, r)
 	maps.Copy(w.Header(), answer.Header())
 	w.WriteHeader(answer.Code)
-	w.Write(answer.Body.Next(most))
+	_, _ = w.Write(answer.Body.Next(most))
 	w.(http.Flusher).Flush()
 	return answer.Body.Len() == 0
 }

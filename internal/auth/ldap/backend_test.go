@@ -44,8 +44,8 @@ func TestBrokenServersAdmitNobody(t *testing.T) {
 				t.Parallel()
 				at := fakeServer(t, func(c net.Conn) {
 					first := make([]byte, 4096)
-					c.Read(first)
-					io.WriteString(c, answer)
+					_, _ = c.Read(first)
+					_, _ = io.WriteString(c, answer)
 					if rest, _ := io.ReadAll(c); startTLS && bytes.Contains(append(first, rest...), []byte("secret")) {
 						panic("a password was sent without TLS") // the test may have ended
 					}
@@ -92,6 +92,6 @@ func FuzzQueries(f *testing.F) {
 		if q, err := p.parse(text); q == nil && err == nil {
 			t.Error("neither a query nor an error")
 		}
-		p.parseTags(text)
+		_, _ = p.parseTags(text)
 	})
 }

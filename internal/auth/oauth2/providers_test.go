@@ -40,7 +40,7 @@ func TestEntra(t *testing.T) {
 	p := newProvider(t)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.RequestURI() == "/ours/v2.0/about?appid=a+b" {
-			json.NewEncoder(w).Encode(description{Issuer: v2, JWKSURI: p.URL + "/keys"})
+			_ = json.NewEncoder(w).Encode(description{Issuer: v2, JWKSURI: p.URL + "/keys"})
 		}
 	}))
 	defer s.Close()
@@ -73,7 +73,7 @@ func TestLoginParameters(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		at := "http://" + r.Host
-		json.NewEncoder(w).Encode(map[string]string{"authorization_endpoint": at + "/page", "token_endpoint": at + "/token", "access_token": "for " + r.FormValue("resource")})
+		_ = json.NewEncoder(w).Encode(map[string]string{"authorization_endpoint": at + "/page", "token_endpoint": at + "/token", "access_token": "for " + r.FormValue("resource")})
 	}))
 	defer s.Close()
 	web := Web{ClientID: "page", AuthorizationParams: map[string]string{"audience": "mq"}, TokenParams: map[string]string{"resource": "mq"}}

@@ -22,7 +22,7 @@ func (l *letters) addReadingFlags(cmd *cobra.Command) {
 	l.reads = true
 	cmd.Flags().BoolVar(&l.ignoreLimit, "ignore-delivery-limit", false,
 		"read the queue even if that counts towards its delivery limit, as it does on RabbitMQ before 4.3")
-	l.Target.AddFlags(cmd)
+	l.AddFlags(cmd)
 }
 
 // harmless returns a way to read d that does not change it. On RabbitMQ before 4.3, a quorum queue with

@@ -93,7 +93,7 @@ func (s *side) count(ctx context.Context, vhost string, dryRun bool) ([]stock, e
 		q := stockOf(row)
 		q.lags = !s.warren && row.Text("type") != "classic"
 		expires := row.Member("arguments.x-expires") != nil || row.Member("effective_policy_definition.expires") != nil
-		if !s.warren && !q.exclusive && (q.lags || q.unknown != "") && !(dryRun && expires) {
+		if !s.warren && !q.exclusive && (q.lags || q.unknown != "") && (!dryRun || !expires) {
 			s.askReady(&q)
 		}
 		all = append(all, q)

@@ -56,7 +56,9 @@ func TestNoMoveThroughDeduplicationThatDoesNotTell(t *testing.T) {
 
 // cannedAPI answers these paths, and all others with an empty list.
 func cannedAPI(t *testing.T, answers map[string]string) *mgmtclient.Client {
-	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, cmp.Or(answers[r.URL.Path], "[]")) }))
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, cmp.Or(answers[r.URL.Path], "[]"))
+	}))
 	t.Cleanup(api.Close)
 	client, err := mgmtclient.New(mgmtclient.Config{URL: api.URL, Timeout: time.Minute})
 	if err != nil {

@@ -32,7 +32,7 @@ func open(t *testing.T) *node {
 	t.Helper()
 	b, err := broker.Open(broker.Config{})
 	must(t, err)
-	t.Cleanup(func() { b.Shutdown(t.Context()) }) // an error only says that clients were cut
+	t.Cleanup(func() { _ = b.Shutdown(t.Context()) }) // an error only says that clients were cut
 	n := &node{Broker: b, t: t}
 	n.ch, err = n.connect("guest").Channel()
 	must(t, err)

@@ -28,7 +28,7 @@ func TestManyAreGivenBackForFree(t *testing.T) {
 			must(t, from.ch.Confirm(false))
 		}
 		from.declare(queue, strict())
-		t.Cleanup(func() { from.ch.QueueDelete(queue, false, false, false) })
+		t.Cleanup(func() { _, _ = from.ch.QueueDelete(queue, false, false, false) })
 		from.fill(queue, 0, messages, 1)
 		p.Poll, p.Stalled = poll, func(error, time.Duration) error {
 			eventually(t, "the pipe has them all", func() bool { return p.Progress.Pending.Load() == messages })

@@ -28,7 +28,7 @@ func TestReadDeadlineMovesOn(t *testing.T) {
 		must(t, conn.SetReadDeadline(time.Now().Add(30*time.Second)))
 		const heartbeat = "\x08\x00\x00\x00\x00\x00\x00\xce"
 		for range 10 {
-			time.AfterFunc(10*time.Second, func() { there.Write([]byte(heartbeat)) })
+			time.AfterFunc(10*time.Second, func() { _, _ = there.Write([]byte(heartbeat)) })
 			_, err := conn.Read(make([]byte, 64))
 			must(t, err)
 		}
@@ -45,10 +45,10 @@ func TestDialWithTLS(t *testing.T) {
 	c.TLS.CertificateFile, c.TLS.KeyFile = ours.Server(t).Write(t, dir, "server")
 	b, err := broker.Open(c)
 	must(t, err)
-	defer b.Shutdown(t.Context())
+	defer func() { _ = b.Shutdown(t.Context()) }()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	go b.ServeTLS(l) // ends with the broker
+	go func() { _ = b.ServeTLS(l) }() // ends with the broker
 	address := "amqps://guest:guest@" + l.Addr().String() + "/"
 	certtest.WriteFile(t, filepath.Join(dir, "ca.pem"), ours.PEM)
 	for uri, secure := range map[string]*tls.Config{address: ours.Trusting(), address + "?cacertfile=" + url.QueryEscape(filepath.Join(dir, "ca.pem")): nil} {
