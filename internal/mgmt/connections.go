@@ -71,14 +71,7 @@ func (q *request) listUserConnections() error {
 	if user != q.Caller.Name && !q.Caller.Monitors() {
 		return httpapi.NotAuthorised("User not authorised to access object")
 	}
-	return httpapi.List[connectionHandle]{
-		Things: q.connections(func(c status.Client) bool { return c.User == user }), Paging: true, Name: connectionHandle.Name,
-		Before: func(a, b connectionHandle) int { return strings.Compare(a.Name(), b.Name()) },
-		Row: func(h connectionHandle) object { // RabbitMQ shows no more fields here
-			c := h.Client()
-			return object{{"name", c.Connection}, {"vhost", c.VHost}, {"user", c.User}, {"node", q.api.NodeName}}
-		},
-	}.Send(q.Request)
+	return q.sendConnections(func(c status.Client) bool { return c.User == user })
 }
 
 // closeUserConnections closes all connections of a user.
