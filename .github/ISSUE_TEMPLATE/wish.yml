@@ -6,7 +6,7 @@ body:
     id: task
     attributes:
       label: What do you want to do?
-      description: Describe the task, not only the feature. docs/compatibility.md lists what is left out on purpose.
+      description: Describe the task, not only the feature. docs/start/compatibility.md lists what is left out on purpose.
     validations: {required: true}
   - type: textarea
     id: now
