@@ -9,13 +9,21 @@ jobs:
     runs-on: ubuntu-latest
     strategy:
       fail-fast: false
-      matrix: {sections: [format vet lint, test modules promises, race]}
+      matrix: {sections: [format vet lint, test modules, race]}
     steps:
       - uses: actions/checkout@v4
-        with: {fetch-depth: 0} # the linters and the promises compare with released commits
+        with: {fetch-depth: 0} # the linters compare with a released commit
       - uses: actions/setup-go@v5
         with: {go-version: 1.26.x, check-latest: true}
       - run: .ci/run ${{ matrix.sections }}
+  promises:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0}
+      - uses: actions/setup-go@v5
+        with: {go-version: 1.26.x, check-latest: true}
+      - run: test/promises/run.sh
   short:
     strategy:
       fail-fast: false
