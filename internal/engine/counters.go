@@ -79,7 +79,7 @@ func (p *Publisher) countUnroutable(mandatory bool) {
 	p.c.shared.published[status.DropUnroutable].Add(1)
 }
 
-// through counts one publish that an exchange has passed on to some queues.
+// through counts one publish that an exchange has passed on to some queues. x may be nil.
 func (t *sessionCounters) through(x *exchangeCounts, queues int) {
 	if t.exchange != x {
 		t.settleExchange()

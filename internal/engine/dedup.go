@@ -7,67 +7,54 @@ import (
 	"github.com/warrenmq/warren/internal/storage/store"
 )
 
-// publishOnce publishes a message that exchanges on its way may know already; see queues.Duplicates. It
-// returns false, and does nothing, if the message has no value for them. The message goes into its
-// queues at once, and not with the others of its batch.
-func (p *Publisher) publishOnce(it *queues.Publish, r *route) (done bool, err *amqp.Error) {
-	c := p.c
-	now := c.e.rt.Now()
-	list := queues.Sightings(r.dedup, it.Rec.Props(), now)
-	if len(list) == 0 {
-		return false, nil
+// dedupValues returns the values by which exchanges on a message's way remove duplicates; see queues.Duplicates. A transaction
+// cannot have any, because a value is remembered in the same step in which its message is stored.
+func (p *Publisher) dedupValues(it *queues.Publish, r *route) ([]queues.Sighting, *amqp.Error) {
+	values := queues.Sightings(r.dedup, it.Rec.Props(), p.c.e.rt.Now())
+	switch {
+	case p.tx == nil:
+		return values, nil
+	case len(values) == 0 || it.Again():
+		return nil, nil
 	}
-	if p.upload != nil {
-		if err := p.finishUpload(it, true); err != nil {
-			return true, p.refuseUpload(err)
-		}
-	}
-	if r.traced {
-		p.trace(it, r)
-	}
+	return nil, amqp.ChannelError(amqp.PreconditionFailed,
+		"a transaction cannot publish to exchange '%s' in vhost '%s', which removes duplicates: use publisher confirms", r.dedup[0].X.Name, p.c.vh.name)
+}
+
+// enqueueOnce puts a message into its queues at once, and not with the others of its batch. If exchanges know it
+// already, it is routed again without them.
+func (p *Publisher) enqueueOnce(it *queues.Publish, r *route, values []queues.Sighting) {
+	c, w := p.c, &p.c.Worker
+	c.counters.through(r.counts, len(r.queues))
 	c.flushPublishes(true) // what was published before comes first
 	c.waitRoom()
 	if p.confirming.Load() {
 		it.Seq = p.confirms.Last() + 1 // it gets this number at the end, so that no flush on the way confirms it
 	}
 	var stop []*topology.Exchange
-	for again := false; r.err == nil; list = queues.Sightings(r.dedup, it.Rec.Props(), now) { // else the exchange has just been deleted
-		known, arrived := p.enqueueOnce(it, r, list)
+	for again := false; r.err == nil; values = queues.Sightings(r.dedup, it.Rec.Props(), w.Now()) { // else the exchange has just been deleted
+		try := *it // another route may treat it differently
+		now, later := p.delay(&try, r)
+		w.Begin()
+		known, arrived, pos := c.vh.duplicates.Enqueue(w, now.queues, &try, values)
+		c.batch.delayed = max(c.batch.delayed, pos)
+		w.Finish()
+		if arrived {
+			c.counters.routed += uint64(len(now.queues))
+			if len(later) > 0 {
+				c.enqueueLater(later, &try, r.delayMillis)
+			}
+		}
+		it.Include(&try)
 		if arrived || len(known) == 0 && (again || len(r.queues)+len(r.delayed) == 0) {
 			break
 		}
 		again = len(known) == 0 // its queues have just been deleted
 		stop = append(stop, known...)
-		r = p.routeAnew(&c.Worker, it, stop...)
+		r = p.routeAnew(w, it, stop...)
 	}
-	if it.Seq > 0 {
-		p.confirms.Next()
-		p.joinBatch()
-	}
+	p.number()
 	p.answer(it)
-	return true, nil
-}
-
-// enqueueOnce puts a message into its queues, unless exchanges know it already, which it returns then.
-func (p *Publisher) enqueueOnce(of *queues.Publish, r *route, list []queues.Sighting) (known []*topology.Exchange, arrived bool) {
-	c, w := p.c, &p.c.Worker
-	it := *of // another route may treat it differently
-	r, later := p.routeToWait(&it, r)
-	if r.keepAll {
-		it.Keep()
-	}
-	w.Begin()
-	known, arrived, pos := c.vh.duplicates.Enqueue(w, r.queues, &it, list)
-	c.batch.delayed = max(c.batch.delayed, pos)
-	w.Finish()
-	if arrived {
-		c.counters.routed += uint64(len(r.queues))
-		if len(later) > 0 {
-			c.delayCopies(later, &it, r.delayMillis)
-		}
-	}
-	of.Include(&it)
-	return known, arrived
 }
 
 // Seen implements durable.Restoration.

@@ -93,32 +93,47 @@ func (p *Publisher) delay(it *queues.Publish, r *route) (now *route, later []*qu
 	}
 	to.queues, later = r.delayed[:1], r.delayed[1:]
 	to.keepAll = true
-	it.TTLMillis, it.Delayed = r.delayMillis, true
+	it.Delay(r.delayMillis)
 	return &to, later
 }
 
 // routable reports whether a message would reach a queue if it did not have to wait.
 func (p *Publisher) routable(it *queues.Publish) bool {
-	props, err := amqp.ScanProps(it.Rec.Props())
+	rec := it.Rec
+	if it.Move != nil {
+		if it.Move.DelayMillis > 0 {
+			return true // it only goes on waiting
+		}
+		rec = it.Move.Sent
+	}
+	props, err := amqp.ScanProps(rec.Props())
 	if err != nil {
 		return false
 	}
 	headers, _ := props.Headers()
-	keys, _, _ := message.ExtraKeys([]string{string(it.Rec.Key())}, headers)
-	r := p.c.route(&p.c.Worker, string(it.Rec.Exchange()), topology.Message{Keys: keys, Headers: headers, Props: props}, false)
+	keys, _, _ := message.ExtraKeys([]string{string(rec.Key())}, headers)
+	r := p.c.route(&p.c.Worker, string(rec.Exchange()), topology.Message{Keys: keys, Headers: headers, Props: props}, false)
 	return len(r.queues) > 0
+}
+
+// delayedCopy returns the copy of a message that waits while the message itself goes to other queues.
+func delayedCopy(it *queues.Publish, millis int64) queues.Publish {
+	it.Arrived() // an exchange takes every message that it delays
+	copied := *it
+	copied.Delay(millis)
+	copied.Keep()
+	return copied
 }
 
 // enqueueLater puts copies of a message into the queues in which it waits. The message is confirmed
 // only when the copies are durable, too: see batch.delayed.
-func (c *Session) enqueueLater(later []*queues.Queue, it queues.Publish, delayMillis int64) {
+func (c *Session) enqueueLater(later []*queues.Queue, it *queues.Publish, millis int64) {
 	c.flushPublishes(true)
-	it.Seq, it.Mandatory, it.TTLMillis, it.Delayed = 0, false, delayMillis, true
-	it.Keep()
 	w := &c.Worker
 	w.Begin()
-	for _, q := range later {
-		w.Enqueue([]*queues.Queue{q}, []queues.Publish{it}, len(it.Rec))
+	for i := range later {
+		copied := delayedCopy(it, millis)
+		w.Enqueue(later[i:i+1], []queues.Publish{copied}, len(copied.Rec))
 	}
 	c.batch.delayed = max(c.batch.delayed, w.Position())
 	w.Finish()

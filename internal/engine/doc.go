@@ -3,8 +3,8 @@
 // sends the confirms that answer them.
 //
 // Other packages do the rest. Package queues runs the queues, memory counts what clients hold, and
-// durable looks after the data directory. Above the engine, package connection implements a
-// client's connection. The engine sees that only through the interfaces Connection and Channel.
+// durable looks after the data directory. Above the engine, the server implements a client's
+// connection. The engine sees that only through the interfaces Connection and PublishSink.
 //
 // Who calls it: only a connection's reader goroutine calls the connection's Session and Publishers,
 // unless a method says otherwise.

@@ -89,24 +89,3 @@ func (c *Session) resolveWaiting(w *queues.Worker, name string, m topology.Messa
 	r := c.routeOrWait(w, name, m)
 	return &route{err: r.err, topic: r.topic, counts: r.counts, delayed: r.delayed, delayMillis: millis, apart: true}
 }
-
-// routeToWait is delay for any publish. A moved message waits as it was sent, because it is routed when it is due.
-func (p *Publisher) routeToWait(it *queues.Publish, r *route) (now *route, later []*queues.Queue) {
-	if it.Move == nil {
-		return p.delay(it, r)
-	}
-	sent := *it
-	sent.Rec, sent.Mandatory = it.Move.Sent, it.Mandatory && it.Move.DelayMillis == 0
-	if now, later = p.delay(&sent, r); sent.Delayed {
-		it.Delay(sent.TTLMillis)
-	}
-	return now, later
-}
-
-// delayCopies is enqueueLater for any publish.
-func (c *Session) delayCopies(later []*queues.Queue, it *queues.Publish, millis int64) {
-	it.Arrived() // an exchange takes every message that it delays
-	copied := *it
-	copied.Delay(millis)
-	c.enqueueLater(later, copied, millis)
-}

@@ -22,7 +22,7 @@ type batch struct {
 	routes   []routeBatch
 	settling []*queues.Source
 	confirms []*Publisher // channels with publishes to confirm
-	delayed  seglog.LSN   // position after what enqueueLater has logged; 0 if nothing
+	delayed  seglog.LSN   // position after what enqueueLater and enqueueOnce have logged; 0 if nothing
 }
 
 // routeBatch is the publishes of one batch that go to the same queues.
@@ -69,49 +69,57 @@ const (
 )
 
 // Publish takes one message. The next Flush applies it, and has to come before rec's memory is
-// reused. props must be the properties of rec, already scanned.
+// reused. In a transaction, the commit applies a copy. props must be the properties of rec, already scanned.
 //
 // If BeginUpload has taken the body, rec does not contain it.
-func (p *Publisher) Publish(rec message.Record, props *amqp.PropsView, mandatory bool) (err *amqp.Error) {
+func (p *Publisher) Publish(rec message.Record, props *amqp.PropsView, mandatory bool) *amqp.Error {
 	p.c.counters.publish(p, rec.BodyBytes())
-	if p.tx != nil {
-		err = p.tx.publish(p, rec, props, mandatory)
-	} else {
-		err = p.publish(rec, props, mandatory)
-	}
+	err := p.publish(rec, props, mandatory)
 	if p.upload != nil {
 		p.endUpload()
 	}
 	return err
 }
 
+// publish is the way of every message: it is routed and checked, its body is completed, and the firehose gets a copy. Only the
+// last step differs: the message waits for a commit, goes into its queues at once, or joins the batch. So a transaction
+// reports the errors of a publish at once, as in RabbitMQ.
 func (p *Publisher) publish(rec message.Record, props *amqp.PropsView, mandatory bool) *amqp.Error {
 	c := p.c
 	r := c.cachedRoute(rec)
-	it := newPublish(p, rec, props, mandatory)
 	if r.err != nil {
 		return r.err
 	}
-	r, err := p.examine(&it, r, props)
+	it := queues.Publish{Rec: rec, From: p, TTLMillis: -1, BodyBytes: uint32(rec.BodyBytes()), Mandatory: mandatory}
+	if props.DeliveryMode() == 2 {
+		it.Flags = queue.Persistent
+	}
+	r, err := p.check(&it, r, props)
+	if err == nil && len(r.remember) > 0 {
+		r, err = p.remember(&it, r)
+	}
 	if err != nil {
 		return err
 	}
 	if r.dedups && len(c.batch.settling) > 0 {
 		c.flush(true) // what the client has acknowledged before is no longer in the queue
 	}
-	if r.counts != nil {
-		c.counters.through(r.counts, len(r.queues))
-	}
+	var values []queues.Sighting // by which exchanges on the way may know the message
 	var later []*queues.Queue
 	if r.apart {
-		if done, err := p.publishOnce(&it, r); done {
+		if values, err = p.dedupValues(&it, r); err != nil {
 			return err
 		}
-		r, later = p.routeToWait(&it, r)
+		if len(values) == 0 { // else the route is not final yet
+			r, later = p.delay(&it, r)
+		}
 	}
-	if p.upload != nil && (len(r.queues) > 0 || mandatory || it.Move != nil || len(r.replies) > 0 || r.traced) {
-		if err := p.finishUpload(&it, len(r.queues) > 0 || r.traced); err != nil {
-			return p.refuseUpload(err)
+	if p.upload != nil {
+		kept := len(r.queues)+len(later)+len(values) > 0 || r.traced
+		if kept || mandatory || it.Move != nil || len(r.replies) > 0 {
+			if err := p.finishUpload(&it, kept); err != nil {
+				return p.refuseUpload(err)
+			}
 		}
 	}
 	if r.keepAll {
@@ -120,31 +128,57 @@ func (p *Publisher) publish(rec message.Record, props *amqp.PropsView, mandatory
 	if r.traced {
 		p.trace(&it, r)
 	}
-	c.counters.routed += uint64(len(r.queues) + len(r.replies))
-	if len(r.replies) > 0 {
-		sendReplies(r.replies, &it)
+	switch {
+	case p.tx != nil:
+		return p.tx.add(&it, r, later)
+	case len(values) > 0:
+		p.enqueueOnce(&it, r, values)
+	default:
+		p.gather(&it, r, later)
 	}
+	return nil
+}
+
+// gather adds a publish to the batch. later are the queues in which copies of it wait; see delay.
+func (p *Publisher) gather(it *queues.Publish, r *route, later []*queues.Queue) {
+	c := p.c
+	c.follow(it, r)
 	if len(later) > 0 {
-		c.delayCopies(later, &it, r.delayMillis)
-	}
-	if len(r.queues) > 0 {
-		// This has to come before the message gets its number: place may flush earlier publishes,
-		// and their confirms must not include it.
-		c.place(r)
-	}
-	if p.confirming.Load() {
-		it.Seq = p.confirms.Next()
-		p.joinBatch()
+		c.enqueueLater(later, it, r.delayMillis)
 	}
 	if len(r.queues) == 0 {
-		p.answer(&it)
-		return nil
+		it.Seq = p.number()
+		p.answer(it)
+		return
 	}
+	g := c.place(r) // before the message gets its number: place may flush, and those confirms must not include it
+	it.Seq = p.number()
 	if it.Blob != nil {
 		it.Blob.Retain() // released by Answer, once the message is in its queues
 	}
-	c.addTo(r.slot, &it)
-	return nil
+	g.publishes = append(g.publishes, *it)
+	g.bytes += len(it.Rec)
+}
+
+// follow counts a publish that takes effect, and does the part of its route that needs no queue.
+func (c *Session) follow(it *queues.Publish, r *route) {
+	c.counters.through(r.counts, len(r.queues))
+	c.counters.routed += uint64(len(r.queues) + len(r.replies))
+	if len(r.replies) > 0 {
+		sendReplies(r.replies, it)
+	}
+}
+
+// number gives a publish the number that the end of the current batch confirms, 0 if the publisher does not confirm.
+func (p *Publisher) number() uint64 {
+	if !p.confirming.Load() {
+		return 0
+	}
+	if !p.inBatch {
+		p.inBatch = true
+		p.c.batch.confirms = append(p.c.batch.confirms, p)
+	}
+	return p.confirms.Next()
 }
 
 // answer ends a publish that is in no batch.
@@ -154,20 +188,10 @@ func (p *Publisher) answer(it *queues.Publish) {
 	}
 }
 
-// joinBatch makes the end of the current batch look at the channel's confirms.
-func (p *Publisher) joinBatch() {
-	if !p.inBatch {
-		p.inBatch = true
-		p.c.batch.confirms = append(p.c.batch.confirms, p)
-	}
-}
-
-func newPublish(p *Publisher, rec message.Record, props *amqp.PropsView, mandatory bool) queues.Publish {
-	it := queues.Publish{Rec: rec, From: p, TTLMillis: -1, BodyBytes: uint32(rec.BodyBytes()), Mandatory: mandatory}
-	if props.DeliveryMode() == 2 {
-		it.Flags = queue.Persistent
-	}
-	return it
+// Unrouted reports whether the record's exchange and key lead nowhere, if its headers are left aside.
+func (c *Session) Unrouted(rec message.Record) bool {
+	r := c.cachedRoute(rec)
+	return r.err == nil && len(r.queues)+len(r.replies) == 0
 }
 
 // cachedRoute returns the routing result for the record's exchange and key, regardless of its
@@ -267,15 +291,6 @@ func (c *Session) route(w *queues.Worker, exchange string, m topology.Message, f
 	return r
 }
 
-// examine calls check, and then makes those exchanges remember the message that do so.
-func (p *Publisher) examine(it *queues.Publish, r *route, props *amqp.PropsView) (*route, *amqp.Error) {
-	r, err := p.check(it, r, props)
-	if err != nil || len(r.remember) == 0 {
-		return r, err
-	}
-	return p.remember(it, r)
-}
-
 // check handles the properties that change what happens to a message, and reports errors in them in
 // RabbitMQ's order. It may return another route, which is the one for the message's headers.
 func (p *Publisher) check(it *queues.Publish, r *route, props *amqp.PropsView) (*route, *amqp.Error) {
@@ -343,39 +358,26 @@ func (p *Publisher) routeByHeaders(it *queues.Publish, r *route, props *amqp.Pro
 	return r, r.err
 }
 
-// place gives a route a slot in the current batch. Call addTo afterwards. Two slots must not share a
-// queue, or the order within that queue would break. So if the route or the one before it has
-// several queues, place first flushes what has been gathered.
-func (c *Session) place(r *route) {
+// place returns the slot of a route in the current batch. Two slots must not share a queue, or the order within that
+// queue would break. So if the route or the one before it has several queues, place first flushes what has been gathered.
+func (c *Session) place(r *route) *routeBatch {
 	batch := &c.batch
 	if r.batch != batch.number || r.slot >= len(batch.routes) {
 		if len(batch.routes) > 0 && (len(r.queues) > 1 || len(batch.routes[0].queues) > 1) {
 			c.flushPublishes(true)
 		}
-		if len(batch.routes) > 0 {
-			for i := range batch.routes { // another route to the same queue
-				if batch.routes[i].queues[0] == r.queues[0] {
-					r.batch, r.slot = batch.number, i
-					return
-				}
-			}
+		n := 0
+		for n < len(batch.routes) && batch.routes[n].queues[0] != r.queues[0] { // else another route leads to the same queue
+			n++
 		}
-		n := len(batch.routes)
-		if n < cap(batch.routes) {
-			batch.routes = batch.routes[:n+1]
-		} else {
-			batch.routes = append(batch.routes, routeBatch{})
+		if n == len(batch.routes) {
+			batch.routes = slices.Grow(batch.routes, 1)[:n+1]
+			g := &batch.routes[n]
+			g.queues, g.publishes, g.bytes = r.queues, g.publishes[:0], 0
 		}
-		g := &batch.routes[n]
-		g.queues, g.publishes, g.bytes = r.queues, g.publishes[:0], 0
 		r.batch, r.slot = batch.number, n
 	}
-}
-
-func (c *Session) addTo(i int, it *queues.Publish) {
-	g := &c.batch.routes[i]
-	g.publishes = append(g.publishes, *it)
-	g.bytes += len(it.Rec)
+	return &batch.routes[r.slot]
 }
 
 // Ack acknowledges deliveries at the next Flush.

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/internal/core/amqp"
-	"github.com/warrenmq/warren/internal/core/message"
 	"github.com/warrenmq/warren/internal/engine/memory"
 	"github.com/warrenmq/warren/internal/engine/queues"
 	"github.com/warrenmq/warren/internal/storage/store"
@@ -34,20 +33,22 @@ func (t *tx) take() *tx {
 	return &all
 }
 
-// end gives back the memory that the transaction has counted.
+// end gives back the memory that the transaction has counted, and the blobs of its publishes. It is called once the log
+// names the blobs, or when it never will.
 func (t *tx) end() {
+	for i := range t.publishes {
+		if b := t.publishes[i].it.Blob; b != nil {
+			b.Release()
+		}
+	}
 	t.alarm.Budget.EndTx(t.bytes)
-	t.bytes = 0
 }
 
-// txPublish is a publish that awaits the commit, with the queues that it was routed to when it
-// arrived. The commit does not look at bindings again.
+// txPublish is a publish that awaits the commit, with the route that it had when it arrived. The commit does not look at
+// bindings again.
 type txPublish struct {
-	it     queues.Publish // its record is a copy
-	queues []*queues.Queue
-	// replies are the targets of those routing keys that are reply addresses.
-	replies []*replyTarget
-	counts  *exchangeCounts // nil if the publish does not count for its exchange
+	it    queues.Publish // its record is a copy
+	route *route
 }
 
 type txSettle struct {
@@ -55,7 +56,8 @@ type txSettle struct {
 	what queues.Decision
 }
 
-// SelectTx makes the channel transactional (tx.select).
+// SelectTx makes the channel transactional (tx.select). A session may have any number of such publishers, each with a
+// transaction of its own. Call Rollback before Close.
 func (p *Publisher) SelectTx() *amqp.Error {
 	if p.confirming.Load() {
 		return amqp.ChannelError(amqp.PreconditionFailed, "cannot switch from confirm to tx mode")
@@ -70,62 +72,34 @@ func (p *Publisher) SelectTx() *amqp.Error {
 // CommitPublishes reports whether a commit would publish anything.
 func (p *Publisher) CommitPublishes() bool { return p.tx != nil && len(p.tx.publishes) > 0 }
 
-// publish keeps a publish for the commit. Errors in the publish are reported now, as in RabbitMQ.
-func (t *tx) publish(p *Publisher, rec message.Record, props *amqp.PropsView, mandatory bool) *amqp.Error {
-	r := p.c.cachedRoute(rec)
-	if r.err != nil {
-		return r.err
-	}
-	it := newPublish(p, rec, props, mandatory)
-	r, err := p.examine(&it, r, props)
-	if err != nil {
-		return err
-	}
-	if len(r.dedup) > 0 && !it.Again() && len(queues.Sightings(r.dedup, it.Rec.Props(), 0)) > 0 {
-		return amqp.ChannelError(amqp.PreconditionFailed,
-			"a transaction cannot publish to exchange '%s' in vhost '%s', which removes duplicates: use publisher confirms", r.dedup[0].X.Name, p.c.vh.name)
-	}
-	var later []*queues.Queue
-	if len(r.delayed) > 0 {
-		r, later = p.routeToWait(&it, r)
-	}
-	if r.keepAll {
-		it.Keep()
-	}
+// add keeps a publish for the commit. later are the queues in which copies of it wait; see delay.
+func (t *tx) add(it *queues.Publish, r *route, later []*queues.Queue) *amqp.Error {
 	bytes := (1 + len(later)) * store.PublishBytes(len(r.queues), len(it.Rec))
-	if p.upload != nil {
+	if it.Blob != nil {
 		bytes += txBlobBytes
 	}
 	if err := t.grow(bytes); err != nil {
 		return err
-	}
-	if p.upload != nil {
-		if err := p.finishUpload(&it, len(r.queues) > 0 || r.traced); err != nil {
-			return p.refuseUpload(err)
-		}
-		it.Blob.Retain() // released by dropBlobs, with the transaction
-	}
-	if r.traced {
-		p.trace(&it, r)
 	}
 	it.Rec = slices.Clone(it.Rec)
 	if it.Move != nil {
 		it.Move.Sent = slices.Clone(it.Move.Sent)
 	}
 	if len(later) > 0 {
-		it.Arrived() // an exchange takes every message that it delays
+		it.Arrived() // as in delayedCopy, which comes too late for this
 	}
-	t.publishes = append(t.publishes, txPublish{it, r.queues, r.replies, r.counts})
+	t.keep(*it, r)
 	for i := range later {
-		copied := it
-		copied.Delay(r.delayMillis)
-		copied.Keep()
-		if copied.Blob != nil {
-			copied.Blob.Retain()
-		}
-		t.publishes = append(t.publishes, txPublish{copied, later[i : i+1], nil, nil})
+		t.keep(delayedCopy(it, r.delayMillis), &route{queues: later[i : i+1]})
 	}
 	return nil
+}
+
+func (t *tx) keep(it queues.Publish, r *route) {
+	if it.Blob != nil {
+		it.Blob.Retain() // released by end
+	}
+	t.publishes = append(t.publishes, txPublish{it, r})
 }
 
 // settle keeps a decision about deliveries for the commit. The deliveries become part of the
@@ -151,17 +125,6 @@ func errTxTooLarge() *amqp.Error {
 	return amqp.ChannelError(amqp.PreconditionFailed, "transaction is larger than configured max size %d", memory.MaxTxBytes)
 }
 
-// dropBlobs releases the blobs of publishes. It is called once the log names the blobs, or when it
-// never will.
-func (t *tx) dropBlobs() {
-	for i := range t.publishes {
-		if b := t.publishes[i].it.Blob; b != nil {
-			b.Release()
-			t.publishes[i].it.Blob = nil
-		}
-	}
-}
-
 // InTx reports whether the channel is transactional.
 func (p *Publisher) InTx() bool { return p.tx != nil }
 
@@ -177,7 +140,6 @@ func (p *Publisher) Rollback() ([]queues.Out, *amqp.Error) {
 		return nil, notTransactional()
 	}
 	t := p.tx.take()
-	t.dropBlobs()
 	t.end()
 	var back []queues.Out
 	for _, s := range t.settled {
@@ -205,7 +167,17 @@ func (p *Publisher) CommitTx(settled func([]queues.Out), onOk func()) *amqp.Erro
 	w := &c.Worker
 	w.Begin()
 	b := w.NewTransaction(p)
-	p.fill(b, t)
+	for i := range t.publishes {
+		x := &t.publishes[i]
+		if c.follow(&x.it, x.route); len(x.route.queues) > 0 {
+			b.Publish(x.route.queues, x.it)
+		} else {
+			p.answer(&x.it)
+		}
+	}
+	for _, s := range t.settled {
+		b.Settle(s.list, s.what)
+	}
 	b.Lock()
 	if !b.Log() {
 		b.Unlock()
@@ -224,7 +196,6 @@ func (p *Publisher) CommitTx(settled func([]queues.Out), onOk func()) *amqp.Erro
 	}
 	moving := b.End()
 	b.Unlock()
-	t.dropBlobs()
 	t.end()
 	pos := w.Position()
 	c.conn.Credited(w)
@@ -242,27 +213,4 @@ func (p *Publisher) CommitTx(settled func([]queues.Out), onOk func()) *amqp.Erro
 		onOk()
 	}
 	return nil
-}
-
-// fill hands the contents of a transaction over to b. Replies and returns need no queue and are
-// sent at once.
-func (p *Publisher) fill(b *queues.Transaction, t *tx) {
-	for i := range t.publishes {
-		x := &t.publishes[i]
-		p.c.counters.routed += uint64(len(x.queues) + len(x.replies))
-		if x.counts != nil {
-			p.c.counters.through(x.counts, len(x.queues))
-		}
-		if len(x.replies) > 0 {
-			sendReplies(x.replies, &x.it)
-		}
-		if len(x.queues) > 0 {
-			b.Publish(x.queues, x.it)
-		} else {
-			p.answer(&x.it)
-		}
-	}
-	for _, s := range t.settled {
-		b.Settle(s.list, s.what)
-	}
 }

@@ -124,7 +124,6 @@ func (p *Publisher) refuseUpload(err error) *amqp.Error {
 	if !p.confirming.Load() {
 		return amqp.ChannelError(amqp.ContentTooLarge, "the message body could not be written to disk: %v", err)
 	}
-	p.miss(p.confirms.Next(), status.Refused)
-	p.joinBatch()
+	p.miss(p.number(), status.Refused)
 	return nil
 }
