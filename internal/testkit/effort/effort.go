@@ -37,3 +37,10 @@ func Of(t testing.TB, few, usual int) int {
 	}
 	return usual * factor
 }
+
+// Raised reports whether the environment asks for more than the usual effort. A test then also runs its long variants:
+// other sizes, and the rest of a table of which it usually takes a sample.
+func Raised(t testing.TB) bool {
+	t.Helper()
+	return Of(t, 1, 1) > 1
+}

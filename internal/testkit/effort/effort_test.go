@@ -11,7 +11,13 @@ func TestOf(t *testing.T) {
 	if n := Of(t, 3, 10); n != want {
 		t.Errorf("%d, want %d", n, want)
 	}
+	if Raised(t) == testing.Short() {
+		t.Errorf("raised: %v", Raised(t))
+	}
 	t.Setenv(Variable, "")
+	if Raised(t) {
+		t.Error("raised without the variable")
+	}
 	if n := Of(t, 3, 10); n != 3 && n != 10 {
 		t.Errorf("%d without the variable", n)
 	}
