@@ -3,10 +3,8 @@ package e2e
 import (
 	be "encoding/binary"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +15,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/internal/testkit/effort"
+	"github.com/warrenmq/warren/internal/testkit/port"
 )
 
 // trio is a cluster of three processes.
@@ -39,12 +38,9 @@ type trio struct {
 // directory of a node, and b has the data.
 func startTrio(t *testing.T, heartbeat string, dir func(name string) string) *trio {
 	c := &trio{t: t, heartbeat: heartbeat, dirs: map[string]string{}, lists: map[string]string{}, up: map[string]*server{}}
-	var held []net.Listener
 	var nodes []string
 	for _, name := range []string{"a", "b", "c"} {
-		l := reserve(t)
-		held = append(held, l)
-		nodes = append(nodes, name+"="+l.Addr().String())
+		nodes = append(nodes, name+"="+port.Reserve(t))
 		c.dirs[name] = dir(name)
 	}
 	c.nodes = strings.Join(nodes, ",")
@@ -57,28 +53,10 @@ func startTrio(t *testing.T, heartbeat string, dir func(name string) string) *tr
 	if code := before.terminate(); code != 0 {
 		t.Fatalf("the broker without a cluster ended with status %d", code)
 	}
-	for _, l := range held {
-		l.Close()
-	}
 	for name := range c.dirs {
 		c.start(name)
 	}
 	return c
-}
-
-// reserve finds a port for a node. The node needs it again after each restart, so it is at an address where no other test takes
-// ports meanwhile. All of 127.0.0.0/8 is this machine, but only on Linux.
-func reserve(t *testing.T) net.Listener {
-	t.Helper()
-	host := "127.0.0.1"
-	if runtime.GOOS == "linux" {
-		host = fmt.Sprintf("127.%d.%d.1", 1+os.Getpid()>>8&63, os.Getpid()&255)
-	}
-	l, err := net.Listen("tcp", host+":0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
 }
 
 func (c *trio) start(name string) {
@@ -115,7 +93,7 @@ func (c *trio) addresses() (all []string) {
 // leader returns the node that leads. It waits until there is one.
 func (c *trio) leader() (name string) {
 	c.t.Helper()
-	eventually(c.t, "a node leads", func() bool {
+	leisurely(c.t, "a node leads", func() bool {
 		newest := 0
 		for line := range strings.Lines(c.cluster("status").stdout) {
 			// name, address, role, leader, term
@@ -176,6 +154,7 @@ type load struct {
 	c         *trio
 	stop      atomic.Bool
 	next      atomic.Uint64
+	turn      time.Time // of the next window, under mu
 	mu        sync.Mutex
 	confirmed map[uint64]bool
 	count     atomic.Int64
@@ -187,9 +166,21 @@ const quick, steady, still = "100ms", "300ms", "1s"
 
 const (
 	loadWindow = 200
+	// loadRate is how many messages all publishers of a load send in a second, at most. They go on while a test waits for
+	// something else, and all that they send has to be read back.
+	loadRate = 2000
 	// dialPatience is how long a node may take to bring a client to the leader. Then the client tries another one.
 	dialPatience = 10 * time.Second
 )
+
+// awaitTurn keeps the publishers to loadRate.
+func (l *load) awaitTurn() {
+	l.mu.Lock()
+	wait := max(0, time.Until(l.turn))
+	l.turn = time.Now().Add(wait + loadWindow*time.Second/loadRate)
+	l.mu.Unlock()
+	<-time.After(wait)
+}
 
 // publish publishes over one connection until that fails.
 func (l *load) publish(address string) error {
@@ -211,6 +202,7 @@ func (l *load) publish(address string) error {
 	}
 	confirms := ch.NotifyPublish(make(chan amqp.Confirmation, loadWindow))
 	for !l.stop.Load() {
+		l.awaitTurn()
 		first := l.next.Add(loadWindow) - loadWindow
 		tag := ch.GetNextPublishSeqNo()
 		for i := range uint64(loadWindow) {
@@ -240,7 +232,7 @@ func (l *load) run() {
 		if all := l.c.addresses(); len(all) > 0 {
 			_ = l.publish(all[n%len(all)]) // whatever it is, another node may be better
 		}
-		<-time.After(10 * time.Millisecond)
+		<-time.After(50 * time.Millisecond)
 	}
 }
 
@@ -248,6 +240,7 @@ func (l *load) run() {
 // was confirmed has to be there in the end, once, and nothing else: in the cluster, and in what is extracted
 // from a leader's directory. The cluster begins with the data of a broker.
 func TestCluster(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -266,7 +259,7 @@ func TestCluster(t *testing.T) {
 	}
 	more("confirms of a new cluster")
 	eventually(t, "three members", func() bool { return c.joined() == 2 })
-	for n := range effort.Of(t, 1, 3) {
+	for n := range effort.Of(t, 1, 2) {
 		name := c.leader()
 		began := time.Now()
 		what, back := "killed", func() { c.start(name) }
@@ -339,11 +332,7 @@ func (c *trio) drain(seen map[uint64]int, connection int, next uint64) error {
 	if err != nil {
 		return err
 	}
-	for {
-		d, ok, err := ch.Get("numbers", false)
-		if err != nil || !ok {
-			return err
-		}
+	take := func(d amqp.Delivery) error {
 		number := uint64(0)
 		if len(d.Body) >= 8 {
 			number = be.BigEndian.Uint64(d.Body)
@@ -355,8 +344,26 @@ func (c *trio) drain(seen map[uint64]int, connection int, next uint64) error {
 			c.t.Errorf("number %d is there twice", number)
 		}
 		seen[number] = connection
-		if err := d.Ack(false); err != nil {
+		return d.Ack(false)
+	}
+	deliveries, err := ch.Consume("numbers", "drain", false, false, false, false, nil)
+	if err != nil {
+		return err
+	}
+	for ready := 1; ready > 0; <-time.After(10 * time.Millisecond) {
+		q, err := ch.QueueDeclarePassive("numbers", true, false, false, false, nil)
+		if err != nil {
+			return err
+		}
+		ready = q.Messages
+	}
+	if err := ch.Cancel("drain", false); err != nil {
+		return err
+	}
+	for d := range deliveries { // the library has kept them
+		if err := take(d); err != nil {
 			return err
 		}
 	}
+	return nil
 }

@@ -73,6 +73,7 @@ func freeze(t *testing.T, dir string) (thaw func()) {
 // TestClusterDisks: when the disk of any node is almost full, the cluster blocks those who publish, and nobody else. When
 // the disk of the leader hangs, another node takes over.
 func TestClusterDisks(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -123,7 +124,7 @@ func (c *trio) alarm(disk string) {
 		t.Fatal(err)
 	}
 	file := leaveFree(t, disk, 20<<20)
-	eventually(t, "the leader knows of the alarm", func() bool {
+	leisurely(t, "the leader knows of the alarm", func() bool {
 		_, text, err := c.up["a"].ask("/metrics")
 		return err == nil && strings.Contains(text, "rabbitmq_alarms_free_disk_space_watermark 1\n")
 	})

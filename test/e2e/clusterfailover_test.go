@@ -8,8 +8,9 @@ import (
 )
 
 // TestClusterFailover: what becomes of everything that is not simply a confirmed message when the leader is killed, as
-// docs/design/0011-cluster.md says.
+// docs/internals/design/0011-cluster.md says.
 func TestClusterFailover(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -67,7 +68,7 @@ func TestClusterFailover(t *testing.T) {
 	closed := conn.NotifyClose(make(chan *amqp.Error, 1))
 	c.kill(leader)
 	<-closed
-	eventually(t, "the next leader serves clients", func() bool {
+	leisurely(t, "the next leader serves clients", func() bool {
 		conn, err = amqp.Dial(c.up[names[1]].url("guest:guest", ""))
 		return err == nil
 	})

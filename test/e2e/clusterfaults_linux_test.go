@@ -111,7 +111,7 @@ func (f *faults) one(what fault) {
 	}
 	<-time.After(time.Duration(f.random.IntN(1000)) * time.Millisecond)
 	end()
-	eventually(f.t, "all nodes are there again", func() bool {
+	leisurely(f.t, "all nodes are there again", func() bool {
 		if f.full != "" && f.trio.hasEnded(f.full) {
 			f.trio.start(f.full)
 		}

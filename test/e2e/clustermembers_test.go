@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/warrenmq/warren/internal/testkit/port"
 )
 
 // cluster runs "warren cluster" with the original list of nodes.
@@ -16,9 +18,7 @@ func (c *trio) cluster(args ...string) outcome {
 // join starts a node that is not in the original list, with a new address.
 func (c *trio) join(name string) (address string) {
 	c.t.Helper()
-	l := reserve(c.t)
-	address = l.Addr().String()
-	l.Close()
+	address = port.Reserve(c.t)
 	c.dirs[name], c.lists[name] = evidence(c.t), c.nodes+","+name+"="+address
 	c.start(name)
 	return address
@@ -27,7 +27,7 @@ func (c *trio) join(name string) (address string) {
 // whole waits until these nodes are the cluster, and all have a vote.
 func (c *trio) whole(names ...string) {
 	c.t.Helper()
-	eventually(c.t, "the nodes are "+strings.Join(names, ", "), func() bool { return c.isWhole(names...) })
+	leisurely(c.t, "the nodes are "+strings.Join(names, ", "), func() bool { return c.isWhole(names...) })
 }
 
 func (c *trio) isWhole(names ...string) bool {
@@ -53,6 +53,7 @@ func (c *trio) does(args ...string) {
 // TestClusterNodes changes the nodes of a running cluster, starts all of them with the list of nodes that they had at
 // first, and begins the cluster anew with one of them.
 func TestClusterNodes(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -89,7 +90,7 @@ func TestClusterNodes(t *testing.T) {
 		c.start(name)
 	}
 	c.whole(left...)
-	eventually(t, "a message is published", func() bool { // the leader may change once more
+	leisurely(t, "a message is published", func() bool { // the leader may change once more
 		return run(t, "publish", "-q", "before", "--body", "later", "--url", "amqp://guest:guest@"+c.addresses()[0]).code == 0
 	})
 
@@ -123,6 +124,7 @@ func TestClusterNodes(t *testing.T) {
 
 // TestClusterOfFive: a cluster of five nodes goes on after the loss of two at once, of which one leads, and keeps what was confirmed.
 func TestClusterOfFive(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -132,7 +134,7 @@ func TestClusterOfFive(t *testing.T) {
 	for _, name := range []string{"d", "e"} {
 		names = append(names, name)
 		node := name + "=" + c.join(name)
-		eventually(t, "node "+name+" has a vote", func() bool { // a busy machine may change the leader meanwhile
+		leisurely(t, "node "+name+" has a vote", func() bool { // a busy machine may change the leader meanwhile
 			c.cluster("add", node)
 			return c.isWhole(names...)
 		})

@@ -122,6 +122,7 @@ func startSpread(t *testing.T, heartbeat string, dir func() string, names ...str
 // TestClusterPartitions cuts the network between the leader and the other nodes in several ways, while clients publish
 // over all nodes. Nothing that was confirmed may be lost, whoever has confirmed it.
 func TestClusterPartitions(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

@@ -13,12 +13,12 @@ func TestClusterSocket(t *testing.T) {
 	ctl := func(node string, args ...string) outcome {
 		return run(t, append([]string{"ctl", "--script-name=rabbitmqctl", "-s", "--api", "http://" + managementLine.FindStringSubmatch(c.up[node].line)[1]}, args...)...)
 	}
-	eventually(t, "guest is gone", func() bool {
+	leisurely(t, "guest is gone", func() bool {
 		ctl("a", "delete_user", "guest")
 		return ctl("a", "list_users") == outcome{}
 	})
 	lists := func(node string) {
-		eventually(t, node+" lists the queue", func() bool {
+		leisurely(t, node+" lists the queue", func() bool {
 			return strings.HasPrefix(ctl(node, "list_queues", "name", "messages").stdout, "before\t1")
 		})
 	}
@@ -32,5 +32,5 @@ func TestClusterSocket(t *testing.T) {
 		}
 	}
 	lists(leader)
-	eventually(t, "the node answers a ping", func() bool { return ctl(leader, "ping").code == 0 })
+	leisurely(t, "the node answers a ping", func() bool { return ctl(leader, "ping").code == 0 })
 }

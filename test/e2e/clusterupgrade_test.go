@@ -11,6 +11,7 @@ import (
 // TestClusterUpgrade restarts the nodes of a cluster one at a time, the leader last, while clients publish. With
 // WARREN_PREVIOUS_CLUSTER, the nodes go back to that version first, and then to this one again.
 func TestClusterUpgrade(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -30,7 +31,7 @@ func TestClusterUpgrade(t *testing.T) {
 		names := append(slices.DeleteFunc([]string{"a", "b", "c"}, func(name string) bool { return name == last }), last)
 		for _, name := range names {
 			if name == last {
-				eventually(t, "another node leads", func() bool { // a busy machine may change the leader, too
+				leisurely(t, "another node leads", func() bool { // a busy machine may change the leader, too
 					c.cluster("transfer", names[0])
 					return c.leader() != last
 				})
@@ -52,7 +53,7 @@ func TestClusterUpgrade(t *testing.T) {
 	l.stop.Store(true)
 	running.Wait()
 	api := "http://guest:guest@" + managementLine.FindStringSubmatch(c.up["a"].line)[1]
-	eventually(t, "warren ctl drain lets another node lead", func() bool { // the leader may just change
+	leisurely(t, "warren ctl drain lets another node lead", func() bool { // the leader may just change
 		return strings.Contains(run(t, "ctl", "drain", "--api", api).stdout, "another node of the cluster takes over")
 	})
 	c.check(l)

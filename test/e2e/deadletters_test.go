@@ -57,7 +57,7 @@ func until[T any](r *repair, path string, ok func(*T) bool) (got T) {
 		if r.ask("GET", path, "", &got); ok(&got) {
 			return got
 		}
-		<-time.After(5 * time.Millisecond) // the broker is busy with the job
+		<-time.After(20 * time.Millisecond) // the broker is busy with the job
 	}
 	r.Fatalf("%s stays %+v", path, got)
 	return got
@@ -146,6 +146,7 @@ func (r *repair) die(ch *amqp.Channel, n int) {
 //
 //	WARREN_E2E_DEAD_LETTERS=10000 go test -run TestDeadLetterDesk -v ./test/e2e
 func TestDeadLetterDesk(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("internal/mgmt/desk does the same in one process")
 	}
@@ -252,6 +253,7 @@ func (r *repair) keepDying(ch *amqp.Channel) <-chan int {
 	gone := ch.NotifyClose(make(chan *amqp.Error, 1))
 	go func() {
 		for n := 0; ; n++ {
+			<-time.After(2 * time.Millisecond) // each has to be redriven and read back
 			c, err := ch.PublishWithDeferredConfirm("", "late", false, false,
 				amqp.Publishing{MessageId: fmt.Sprintf("new-%d", n), DeliveryMode: amqp.Persistent, Expiration: "1"})
 			if err == nil {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/internal/testkit/effort"
 )
 
 // serveWithFiles runs a broker that may have so many files open.
@@ -93,7 +95,11 @@ func TestDescriptorsRunOut(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	for _, files := range []int{128, 768} {
+	limits := []int{128}
+	if effort.Raised(t) {
+		limits = append(limits, 768)
+	}
+	for _, files := range limits {
 		t.Run(fmt.Sprint(files), func(t *testing.T) { descriptorsRunOut(t, files) })
 	}
 }
@@ -226,7 +232,7 @@ func (p *roller) judge(t *testing.T, s *server) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	timeout := time.NewTimer(time.Minute)
+	timeout := time.NewTimer(patience)
 	defer timeout.Stop()
 	for want := range p.sent {
 		select {

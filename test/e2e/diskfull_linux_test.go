@@ -13,6 +13,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/internal/testkit/effort"
 )
 
 const (
@@ -123,6 +125,10 @@ func TestDiskFills(t *testing.T) {
 		sent, sure := c.judge()
 		report(t, c, sent, sure)
 	})
+	t.Run("taken by somebody else", takenBySomebodyElse)
+	if !effort.Raised(t) { // TestSmallDisk and TestFullDiskStarts do the like on smaller disks
+		return
+	}
 	t.Run("blocked and drained", func(t *testing.T) {
 		dir := smallDisk(t)
 		c := newChecker(fillingStreams(), mixedQueues)
@@ -149,7 +155,6 @@ func TestDiskFills(t *testing.T) {
 		eventually(t, "confirms go on", func() bool { return c.confirmedCount() > n+100 })
 		killAndJudge(t, l, dir)
 	})
-	t.Run("taken by somebody else", takenBySomebodyElse)
 	t.Run("without a limit", func(t *testing.T) {
 		dir := smallDisk(t)
 		c := newChecker(fillingStreams(), mixedQueues)

@@ -22,6 +22,7 @@ func skipUnderNohup(t *testing.T) {
 
 // TestHangupOfServe: a broker goes on, and says that it does, however often.
 func TestHangupOfServe(t *testing.T) {
+	t.Parallel()
 	skipUnderNohup(t)
 	s := serve(t, "--listen", "127.0.0.1:0")
 	for i := range 3 {
@@ -40,6 +41,7 @@ func TestHangupOfServe(t *testing.T) {
 
 // TestHangupOfOthers: another command ends in order.
 func TestHangupOfOthers(t *testing.T) {
+	t.Parallel()
 	skipUnderNohup(t)
 	s := serve(t, "--listen", "127.0.0.1:0")
 	q := queuesOf(t, s)

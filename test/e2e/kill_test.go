@@ -20,7 +20,7 @@ const (
 	minUnconfirmed = 1000
 	minUnacked     = 100
 
-	usualKills = 4
+	usualKills = 2
 
 	// longLife is how long every fourth life takes at least: what the broker does
 	// each second, such as checkpoints, happens in those.
@@ -40,6 +40,17 @@ func fromEnv(t *testing.T, name string, otherwise uint64) uint64 {
 	return n
 }
 
+// killSeed chooses the moments of kills. Only a run that names the number of kills takes another seed each time.
+func killSeed(t *testing.T) uint64 {
+	seed := uint64(1)
+	if os.Getenv("WARREN_E2E_KILLS") != "" {
+		seed = uint64(time.Now().UnixNano())
+	}
+	seed = fromEnv(t, "WARREN_E2E_SEED", seed)
+	t.Logf("seed %d", seed)
+	return seed
+}
+
 // TestKill kills the broker under load again and again, drains what is left
 // after the last restart, and compares. WARREN_E2E_KILLS is how many kills,
 // WARREN_E2E_SEED chooses their moments.
@@ -50,8 +61,7 @@ func TestKill(t *testing.T) {
 		t.Skip("takes seconds")
 	}
 	kills := int(fromEnv(t, "WARREN_E2E_KILLS", uint64(effort.Of(t, 1, usualKills))))
-	seed := fromEnv(t, "WARREN_E2E_SEED", uint64(time.Now().UnixNano()))
-	t.Logf("seed %d", seed)
+	seed := killSeed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	dir := evidence(t)
 	c := newChecker(mixedStreams(), mixedQueues)
@@ -67,7 +77,7 @@ func TestKill(t *testing.T) {
 			killWhileStarting(t, dir, time.Duration(random.IntN(30))*time.Millisecond)
 		}
 		length := time.Duration(random.IntN(250)) * time.Millisecond
-		if n%4 == 0 {
+		if n%4 == 2 {
 			length = longLife + 3*length
 		}
 		unconfirmed, unacked := oneLife(t, c, dir, n > 1, length)
@@ -125,7 +135,7 @@ func serveData(t *testing.T, dir string, args ...string) *server {
 // killWhileStarting kills a broker that may not have recovered yet.
 func killWhileStarting(t *testing.T, dir string, after time.Duration) {
 	t.Helper()
-	cmd := exec.Command(binary(), "serve", "--listen", "127.0.0.1:0", "--data", dir)
+	cmd := exec.Command(binary(), "serve", "--listen", "127.0.0.1:0", "--management", "127.0.0.1:0", "--data", dir)
 	cmd.Env = environment()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

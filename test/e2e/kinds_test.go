@@ -138,8 +138,7 @@ func TestKillKinds(t *testing.T) {
 		t.Skip("takes seconds")
 	}
 	kills := fromEnv(t, "WARREN_E2E_KILLS", uint64(effort.Of(t, 1, kindKills)))
-	seed := fromEnv(t, "WARREN_E2E_SEED", uint64(time.Now().UnixNano()))
-	t.Logf("seed %d", seed)
+	seed := killSeed(t)
 	random := rand.New(rand.NewPCG(seed, 1))
 	dir := evidence(t)
 	k := newKinds()

@@ -10,6 +10,7 @@ import (
 // TestProbesAreQuiet: a client that asks whether a queue or an exchange is there makes
 // no line in the log of every day; one that takes from a queue that is not there does.
 func TestProbesAreQuiet(t *testing.T) {
+	t.Parallel()
 	for _, level := range []string{"info", "debug"} {
 		s := serve(t, "--listen", "127.0.0.1:0", "--log-level", level)
 		conn, err := amqp.Dial(s.url("guest:guest", ""))

@@ -13,6 +13,7 @@ import (
 // TestLogFile: the log goes on in a new file after somebody has renamed the old one and sent
 // SIGHUP, as logrotate does.
 func TestLogFile(t *testing.T) {
+	t.Parallel()
 	skipUnderNohup(t)
 	path := filepath.Join(t.TempDir(), "warren.log")
 	if err := os.WriteFile(path, []byte("from before\n"), 0o600); err != nil {

@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -27,13 +28,23 @@ import (
 // patience bounds every wait for something that has to happen.
 const patience = 5 * time.Minute
 
-// binary is the path of the warren that TestMain has built.
+// binary is the path of the warren that TestMain has built, unless the environment names one.
 func binary() string { return os.Getenv("WARREN_E2E_BINARY") }
 
-func TestMain(m *testing.M) { os.Exit(build(m)) }
+// Tests that keep processors or the disk busy run one at a time. Those that mostly wait, above all the clusters, run
+// together afterwards, when nothing here can make a leader miss its heartbeats.
+func TestMain(m *testing.M) {
+	if err := flag.Set("test.parallel", "8"); err != nil { // the command line overrides it
+		panic(err)
+	}
+	os.Exit(build(m))
+}
 
-// build makes the binary, runs the tests and looks for goroutines left behind.
+// build makes the binary and runs the tests.
 func build(m *testing.M) int {
+	if binary() != "" {
+		return runAll(m)
+	}
 	dir, err := os.MkdirTemp("", "warren-e2e-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -48,6 +59,11 @@ func build(m *testing.M) int {
 		return 1
 	}
 	os.Setenv("WARREN_E2E_BINARY", path)
+	return runAll(m)
+}
+
+// runAll runs the tests and looks for goroutines left behind.
+func runAll(m *testing.M) int {
 	code := m.Run()
 	if code == 0 {
 		if err := goleak.Find(); err != nil {
@@ -119,6 +135,9 @@ func serveBy(t *testing.T, command []string, args ...string) *server {
 	t.Helper()
 	if !slices.Contains(args, "--data") && !slices.Contains(args, "--memory") {
 		args = append(args, "--memory")
+	}
+	if !slices.Contains(args, "--management") {
+		args = append(args, "--management", "127.0.0.1:0") // only one broker on the machine can have the default port
 	}
 	s := &server{t: t, ended: make(chan struct{})}
 	s.cmd = exec.Command(command[0], slices.Concat(command[1:], []string{"serve"}, args)...)
@@ -219,12 +238,20 @@ func (b *lockedBuffer) String() string {
 // eventually polls until the condition holds.
 func eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(patience); !holds(); {
+	poll(t, 5*time.Millisecond, what, holds)
+}
+
+// leisurely is eventually for a condition that starts a process or shakes hands, and so takes from the processors.
+func leisurely(t testing.TB, what string, holds func() bool) {
+	t.Helper()
+	poll(t, 200*time.Millisecond, what, holds)
+}
+
+func poll(t testing.TB, pause time.Duration, what string, holds func() bool) {
+	t.Helper()
+	for end := time.Now().Add(patience); !holds(); <-time.After(pause) {
 		if time.Now().After(end) {
 			t.Fatalf("still not so after %s: %s", patience, what)
 		}
-		<-tick.C
 	}
 }

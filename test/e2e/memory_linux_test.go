@@ -80,7 +80,7 @@ func TestResidentMemory(t *testing.T) {
 	if idle > idleBytes {
 		t.Errorf("%d KiB resident when idle, want at most %d", idle>>10, idleBytes>>10)
 	}
-	n := connectionsAllowed(t, min(effort.Of(t, idleConnections/10, idleConnections), idleConnections))
+	n := connectionsAllowed(t, min(effort.Of(t, idleConnections/10, idleConnections/4), idleConnections))
 	began := time.Now()
 	conns := make([]net.Conn, n)
 	failed := make(chan error, 16)

@@ -20,6 +20,7 @@ import (
 
 	values "github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/wire"
+	"github.com/warrenmq/warren/internal/testkit/effort"
 )
 
 var managementURL = regexp.MustCompile(`http://[^/ ]+`)
@@ -28,7 +29,7 @@ var managementURL = regexp.MustCompile(`http://[^/ ]+`)
 const attackPatience = 2 * time.Minute
 
 // repeatsEnv is how often each attack runs, in groups of 256 and 512 MiB. If it is not set, some of them
-// run once, in the smaller group.
+// run once, in the smaller group: without a raised effort, only with a data directory.
 const repeatsEnv = "WARREN_E2E_MEMORY_REPEATS"
 
 // TestMemoryAttacks has clients make the broker hold as much as they can, in control
@@ -45,7 +46,8 @@ func TestMemoryAttacks(t *testing.T) {
 		for _, data := range []string{"--data", "--memory"} {
 			for _, a := range attacks() {
 				a.blocks = data == "--memory" && a.onDisk
-				if (a.blocks || a.more) && os.Getenv(repeatsEnv) == "" {
+				usual := !a.heavy && data == "--data"
+				if (a.blocks || a.more || !usual && !effort.Raised(t)) && os.Getenv(repeatsEnv) == "" {
 					continue
 				}
 				t.Run(fmt.Sprintf("%s/%d MiB/%s", a.name, limitBytes>>20, data[2:]), func(t *testing.T) {
@@ -99,6 +101,7 @@ type attack struct {
 	clients int
 	onDisk  bool // without a data directory it fills the memory, and blocks all publishers, as it should
 	blocks  bool // it does
+	heavy   bool // only with a raised effort
 	more    bool // only if asked for
 	run     func(*attacker) error
 }
@@ -106,7 +109,7 @@ type attack struct {
 func attacks() []attack {
 	return []attack{
 		{name: "12 publishers of 12 MB", clients: 12, onDisk: true, run: publishLarge},
-		{name: "60 publishers of 12 MB", clients: 60, onDisk: true, run: publishLarge},
+		{name: "60 publishers of 12 MB", clients: 60, onDisk: true, heavy: true, run: publishLarge},
 		{name: "60 halves of 16 MiB", clients: 60, run: halfBody},
 		{name: "2500 halves of a frame", clients: 2500, run: halfFrame},
 		{name: "1000 queues each, 60 kB", clients: 12, run: declareLarge},
@@ -311,9 +314,16 @@ func (a *attacker) listen() {
 
 const largeBody = 12_000_000
 
+// sharedMessage returns the frames of a message, which are made once for all who send it.
+func sharedMessage(bodyBytes int) func() []byte {
+	return sync.OnceValue(func() []byte { return publishes("attacked", bodyBytes, 1) })
+}
+
+var largeMessage, largestMessage, frameMessage = sharedMessage(largeBody), sharedMessage(16 << 20), sharedMessage(130_000)
+
 // publishLarge publishes some transient bodies of 12 MB.
 func publishLarge(a *attacker) error {
-	frames := wire.AppendContent(nil, 1, &wire.BasicPublish{RoutingKey: "attacked"}, nil, make([]byte, largeBody), 131072)
+	frames := largeMessage()
 	for range 2 {
 		if err := a.send(frames); err != nil {
 			return err
@@ -361,13 +371,13 @@ func openChannels(a *attacker) error {
 
 // halfBody sends all but the last frame of a body of 16 MiB.
 func halfBody(a *attacker) error {
-	frames := wire.AppendContent(nil, 1, &wire.BasicPublish{RoutingKey: "attacked"}, nil, make([]byte, 16<<20), 131072)
+	frames := largestMessage()
 	return a.send(frames[:len(frames)-100_000])
 }
 
 // halfFrame sends all but the end of a body's first frame.
 func halfFrame(a *attacker) error {
-	frames := wire.AppendContent(nil, 1, &wire.BasicPublish{RoutingKey: "attacked"}, nil, make([]byte, 130_000), 131072)
+	frames := frameMessage()
 	return a.send(frames[:len(frames)-1000])
 }
 

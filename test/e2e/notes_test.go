@@ -14,7 +14,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// TestVersionBeforeNotes gives a directory with every kind of note (docs/format/store.md) to a version that knows none,
+// TestVersionBeforeNotes gives a directory with every kind of note (docs/internals/format/store.md) to a version that knows none,
 // and then lets the two versions take turns. The old one leaves notes behind that no longer hold, or ends them all with a checkpoint.
 //
 //	WARREN_BEFORE_NOTES=/path/to/warren/of/151f8119 go test -run TestVersionBeforeNotes ./test/e2e

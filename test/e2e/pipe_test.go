@@ -141,6 +141,7 @@ func (q *queues) first(name string) string {
 // TestReaderGoesAway: what the reader of a pipe did not take is in the queue when the
 // command has ended, which does not wait for another message.
 func TestReaderGoesAway(t *testing.T) {
+	t.Parallel()
 	s := serve(t, "--listen", "127.0.0.1:0")
 	q := queuesOf(t, s)
 	if runtime.GOOS != "linux" {
@@ -183,6 +184,7 @@ func TestReaderGoesAway(t *testing.T) {
 // TestReaderStays: a reader that takes its time gets everything, and all of it is
 // acknowledged, not only what came before the last line.
 func TestReaderStays(t *testing.T) {
+	t.Parallel()
 	q := queuesOf(t, serve(t, "--listen", "127.0.0.1:0"))
 	q.make("q", 200, 0, nil)
 	got := pipe(t, 1, []string{"consume", "q", "-n", "200", "--url", q.url}, "sh", "-c", "n=0; while read line; do n=$((n+1)); done; echo $n")
@@ -195,6 +197,7 @@ func TestReaderStays(t *testing.T) {
 // TestReaderOfDeadLettersGoesAway: an export that nobody reads ends, and removes
 // nothing.
 func TestReaderOfDeadLettersGoesAway(t *testing.T) {
+	t.Parallel()
 	q := queuesOf(t, serve(t, "--listen", "127.0.0.1:0"))
 	q.make("dead", 500, 4000, nil)
 	for _, args := range [][]string{{"export"}, {"ls", "--json"}, {"show", "--limit", "0"}} {
@@ -208,6 +211,7 @@ func TestReaderOfDeadLettersGoesAway(t *testing.T) {
 
 // TestReaderOfDumpGoesAway: a dump that nobody reads ends.
 func TestReaderOfDumpGoesAway(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	s := serve(t, "--listen", "127.0.0.1:0", "--data", dir)
 	queuesOf(t, s).make("q", 2000, 100, nil)
@@ -223,6 +227,7 @@ func TestReaderOfDumpGoesAway(t *testing.T) {
 // TestReaderOfBenchGoesAway: without a reader there is nothing to measure, so it stops
 // and leaves no queue behind, whichever of its outputs is closed.
 func TestReaderOfBenchGoesAway(t *testing.T) {
+	t.Parallel()
 	q := queuesOf(t, serve(t, "--listen", "127.0.0.1:0"))
 	for _, x := range []struct {
 		name   string
@@ -259,6 +264,7 @@ func addressOf(t *testing.T, url string) string {
 
 // TestReaderOfDemoGoesAway: the lesson ends early and deletes what it made.
 func TestReaderOfDemoGoesAway(t *testing.T) {
+	t.Parallel()
 	got := pipe(t, 1, []string{"demo"}, "head", "-1")
 	if got.code != 1 || strings.Count(got.stdout, "\n") != 1 || got.stderr != "" {
 		t.Errorf("%+v", got)
@@ -267,6 +273,7 @@ func TestReaderOfDemoGoesAway(t *testing.T) {
 
 // TestReaderOfServeGoesAway: a broker goes on when nobody reads what it prints.
 func TestReaderOfServeGoesAway(t *testing.T) {
+	t.Parallel()
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/internal/testkit/port"
 )
 
 // TestListensSoon measures how long after its start the broker listens. The goal
@@ -41,6 +43,7 @@ func TestListensSoon(t *testing.T) {
 // TestTerminate: on SIGTERM clients are told, and the status is 0 once they have
 // gone.
 func TestTerminate(t *testing.T) {
+	t.Parallel()
 	s := serve(t, "--listen", "127.0.0.1:0")
 	var told []chan *amqp.Error
 	for range 20 {
@@ -79,17 +82,13 @@ func TestTerminate(t *testing.T) {
 // TestOneLineErrors: what goes wrong on the command line is told in one line,
 // with the documented status.
 func TestOneLineErrors(t *testing.T) {
+	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	free.Close()
 	defer taken.Close()
-	nowhere := free.Addr().String()
+	nowhere := port.Reserve(t)
 	tests := []struct {
 		name string
 		args []string
@@ -101,7 +100,7 @@ func TestOneLineErrors(t *testing.T) {
 		{"wrong value", []string{"serve", "--frame-max", "1"}, 2, []string{"--frame-max", "4096"}},
 		{"taken port", []string{"serve", "--listen", taken.Addr().String()}, 1, []string{taken.Addr().String(), "already in use"}},
 		{"unreachable URL", []string{"get", "--url", "amqp://guest:guest@" + nowhere + "/", "q"}, 1, []string{nowhere, "refused"}},
-		{"not a URL", []string{"get", "--url", "http://example.com/", "q"}, 2, []string{"amqp://"}},
+		{"not a URL", []string{"get", "--url", "http://" + nowhere + "/", "q"}, 2, []string{"amqp://"}},
 	}
 	for _, x := range tests {
 		t.Run(x.name, func(t *testing.T) {
@@ -129,7 +128,8 @@ func ownAddress(t *testing.T) string {
 		t.Fatal(err)
 	}
 	for _, a := range addrs {
-		if n, ok := a.(*net.IPNet); ok && n.IP.To4() != nil && !n.IP.IsLoopback() && !n.IP.IsLinkLocalUnicast() {
+		if n, ok := a.(*net.IPNet); ok && n.IP.To4() != nil && !n.IP.IsLoopback() && !n.IP.IsLinkLocalUnicast() &&
+			(n.IP.To4()[0] != 198 || n.IP.To4()[1]&^1 != 18) { // the bridges of other tests come and go
 			return n.IP.String()
 		}
 	}
@@ -139,6 +139,7 @@ func ownAddress(t *testing.T) string {
 // TestGuestStaysHome: guest may log in from loopback only, unless that is
 // configured away; other users may from anywhere.
 func TestGuestStaysHome(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("a refused login is answered after three seconds")
 	}

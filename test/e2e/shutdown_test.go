@@ -15,6 +15,7 @@ import (
 	"github.com/warrenmq/warren/broker"
 	values "github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/wire"
+	"github.com/warrenmq/warren/internal/testkit/port"
 )
 
 // opened is a broker in this process with a listener.
@@ -30,7 +31,7 @@ func open(t *testing.T, c broker.Config) *opened {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", port.Reserve(t)) // afterwards nobody may listen there
 	if err != nil {
 		t.Fatal(err)
 	}

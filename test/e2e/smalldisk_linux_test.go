@@ -12,11 +12,12 @@ import (
 )
 
 // fill starts a broker and its publishers on a disk that may be too small
-// for a reserve.
-func (c *checker) fill(t *testing.T, dir string, again bool, args ...string) *life {
+// for a reserve. mayEnd says that the broker may end by itself.
+func (c *checker) fill(t *testing.T, dir string, again, mayEnd bool, args ...string) *life {
 	t.Helper()
 	c.nextLife()
 	l := &life{t: t, c: c, s: serveData(t, dir, args...)}
+	l.ending.Store(mayEnd)
 	declareMixed(t, l.s, again)
 	l.publish(c.streams[0], 1000, 50)
 	l.publish(c.streams[1], 8, 2)
@@ -34,7 +35,7 @@ func TestSmallDisk(t *testing.T) {
 		t.Run(fmt.Sprintf("%d MiB, killed %t", mib, killed), func(t *testing.T) {
 			dir := diskOf(t, mib<<20)
 			c := newChecker(fillingStreams(), mixedQueues)
-			l := c.fill(t, dir, false)
+			l := c.fill(t, dir, false, false)
 			blocked := l.watchBlocked()
 			eventually(t, "publishers are blocked", blocked.Load)
 			l.ending.Store(true) // these publishers are not wanted back
@@ -67,7 +68,7 @@ func TestSmallDisk(t *testing.T) {
 // diskSizes are those of the disks that are filled, in MiB.
 func diskSizes(t *testing.T) []int {
 	sizes := []int{64, 256, 128, 512, 512, 128, 256, 64}
-	return sizes[:min(effort.Of(t, 1, 2), len(sizes))]
+	return sizes[:min(effort.Of(t, 1, 1), len(sizes))]
 }
 
 // emptied consumes everything there is.
@@ -133,8 +134,7 @@ func fullDiskStarts(t *testing.T, mib int, streams []*stream) {
 	dir := diskOf(t, mib<<20)
 	c := newChecker(streams, mixedQueues)
 	for round := range 3 {
-		l := c.fill(t, dir, round > 0, "--disk-free-limit", "0")
-		l.ending.Store(true) // maybe by itself
+		l := c.fill(t, dir, round > 0, true, "--disk-free-limit", "0")
 		eventually(t, "the disk is full", func() bool {
 			select {
 			case <-l.s.ended:

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -17,6 +18,7 @@ import (
 // with certificates publish and consume: no connection ends and no message is lost, and new
 // connections see the new files. First SIGHUP tells the broker, then nobody does.
 func TestCertificateSwap(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	ca := certtest.NewAuthority(t, "first")
 	certFile, keyFile := ca.Server(t).Write(t, dir, "server")
@@ -53,7 +55,7 @@ func TestCertificateSwap(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		eventually(t, "new connections see the new certificate ("+swap+")", func() bool {
+		leisurely(t, "new connections see the new certificate ("+swap+")", func() bool {
 			conn, err := dial(ca)
 			if err == nil {
 				conn.Close()
@@ -98,7 +100,7 @@ func echo(t *testing.T, conn *amqp.Connection, stop chan struct{}, published, co
 		select {
 		case <-stop:
 			return
-		default:
+		case <-time.After(5 * time.Millisecond):
 		}
 		if err := ch.PublishWithContext(t.Context(), "", q.Name, true, false, amqp.Publishing{Body: make([]byte, 100)}); err != nil {
 			t.Errorf("a connection has ended: %v", err)
@@ -115,6 +117,7 @@ func echo(t *testing.T, conn *amqp.Connection, stop chan struct{}, published, co
 
 // TestTLSPortMixups: the built client says what is wrong with the port.
 func TestTLSPortMixups(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	ca := certtest.NewAuthority(t, "ca")
 	certFile, keyFile := ca.Server(t).Write(t, dir, "server")

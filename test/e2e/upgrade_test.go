@@ -12,7 +12,7 @@ import (
 
 // TestPreviousVersion lets an older version and this one take turns with one data directory.
 // Each must find what the other has left, in order, and go on with it. This is what
-// docs/install.md promises to those who want to go back after an upgrade.
+// docs/run/upgrade.md promises to those who want to go back after an upgrade.
 //
 //	WARREN_PREVIOUS=/path/to/old/warren go test -run TestPreviousVersion ./test/e2e
 func TestPreviousVersion(t *testing.T) {

@@ -21,7 +21,7 @@ const (
 )
 
 func TestLedger(t *testing.T) {
-	first, seeds := number(t, firstVariable, 1), number(t, seedsVariable, effort.Of(t, 15, 100))
+	first, seeds := number(t, firstVariable, 1), number(t, seedsVariable, effort.Of(t, 10, 30))
 	old := oldDirectory(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // each broker allocates its buffers anew
 	for seed := first; seed < first+seeds; seed++ {

@@ -11,20 +11,19 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/cookiejar"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/internal/testkit/port"
 )
 
 // patience bounds every wait for something that has to happen.
@@ -150,23 +149,8 @@ func rabbitMQ(t *testing.T) *broker {
 	return b
 }
 
-// ports hands out ports that stay free while their broker is down: they are below those that the system gives to
-// clients and to other tests, and above those of the reference brokers' APIs.
-type ports struct{ last atomic.Int32 }
-
-func (p *ports) next() string {
-	const first, count = 28000, 1900
-	for {
-		address := "127.0.0.1:" + strconv.Itoa(first+(os.Getpid()*97+int(p.last.Add(1)))%count)
-		if l, err := net.Listen("tcp", address); err == nil {
-			l.Close()
-			return address
-		}
-	}
-}
-
-func serve(t *testing.T, free *ports, vhost string) *broker {
-	address, management := free.next(), free.next()
+func serve(t *testing.T, vhost string) *broker {
+	address, management := port.Reserve(t), port.Reserve(t)
 	b := &broker{t: t, api: api{address: "http://" + management, vhost: vhost}, url: "amqp://guest:guest@" + address + "/" + vhost,
 		args: []string{"serve", "--listen", address, "--management", management, "--data", t.TempDir(), "--vhost", vhost}}
 	b.process = start(t, b.args...)

@@ -12,8 +12,11 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/internal/testkit/effort"
 )
 
 // obstacle is one row of the table.
@@ -102,7 +105,7 @@ func meanwhile(w *world, f func()) {
 		select {
 		case <-done:
 			return
-		default:
+		case <-time.After(time.Millisecond):
 			f()
 		}
 	}
@@ -125,6 +128,7 @@ func midway(w *world, fault func(ctx context.Context)) {
 	go func() { defer close(done); w.attempt(ctx) }()
 	defer func() { cancel(); <-done }()
 	for held := w.target.ready(w.to); ctx.Err() == nil && w.target.ready(w.to) == held; {
+		<-time.After(time.Millisecond)
 	}
 	fault(ctx)
 }
@@ -142,8 +146,8 @@ func crash(w *world, b *broker) { midway(w, func(context.Context) { b.crash() })
 
 func TestMoves(t *testing.T) {
 	all, rabbit := os.Getenv("WARREN_MOVES") == "all", os.Getenv("WARREN_TEST_AMQP_URL") != ""
+	whole := rabbit || effort.Raised(t)
 	var cases sync.WaitGroup
-	var free ports
 	slots := make(chan struct{}, 12) // the cases mostly wait
 	for i, m := range movers() {
 		for j, o := range obstacles() {
@@ -151,8 +155,11 @@ func TestMoves(t *testing.T) {
 				for l, large := range []bool{false, true} {
 					// A full target with a delivery limit at the source has lost most, so that case always runs.
 					turn := (i+j)%len(m.sources) == k && (i+j/2)%2 == l || o.name == "target full" && !large
+					worst := o.name == "target full" && kind == quorum && !large
 					if testing.Short() {
-						turn = o.name == "target full" && kind == quorum && !large
+						turn = worst
+					} else if !whole {
+						turn = worst || turn && (i+j)%3 == 0 // still every mover, and every obstacle
 					}
 					if rabbit && m.annotates && kind == classic && o.before != nil {
 						continue // RabbitMQ's classic queues dead-letter at most once, and the toolkit warns of that
@@ -169,7 +176,7 @@ func TestMoves(t *testing.T) {
 					slots <- struct{}{}
 					cases.Go(func() {
 						defer func() { <-slots }()
-						t.Run(fmt.Sprintf("%s/%s/%s/%d bytes", m.name, o.name, kind, w.size), func(t *testing.T) { w.t = t; w.play(o, &free, rabbit) })
+						t.Run(fmt.Sprintf("%s/%s/%s/%d bytes", m.name, o.name, kind, w.size), func(t *testing.T) { w.t = t; w.play(o, rabbit) })
 					})
 				}
 			}
@@ -181,7 +188,6 @@ func TestMoves(t *testing.T) {
 // A property with a zero value is not the same as none. The client library of the other cases cannot tell them apart.
 func TestZeroValuesStay(t *testing.T) {
 	rabbit := os.Getenv("WARREN_TEST_AMQP_URL") != ""
-	var free ports
 	for _, m := range movers() {
 		if rabbit && !m.onRabbitMQ {
 			continue
@@ -189,7 +195,7 @@ func TestZeroValuesStay(t *testing.T) {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
 			w := &world{t: t, mover: m, kind: classic, from: "source", to: "target", count: 1}
-			w.startBrokers(&free, rabbit)
+			w.startBrokers(rabbit)
 			w.attempt = m.prepare(w)
 			want := object{"priority": 0.0, "content_type": "", "correlation_id": "", "timestamp": 0.0, "delivery_mode": 2.0, "message_id": "0"}
 			w.source.do("POST", "exchanges/VHOST/"+origin+"/publish", object{"routing_key": "k", "properties": want, "payload": "", "payload_encoding": "string"})
@@ -210,19 +216,19 @@ func TestZeroValuesStay(t *testing.T) {
 	}
 }
 
-func (w *world) startBrokers(free *ports, rabbit bool) {
+func (w *world) startBrokers(rabbit bool) {
 	if rabbit {
 		w.source = rabbitMQ(w.t)
 	} else {
-		w.source = serve(w.t, free, "shop")
+		w.source = serve(w.t, "shop")
 	}
 	if w.target = w.source; w.mover.apart {
-		w.target = serve(w.t, free, w.source.vhost)
+		w.target = serve(w.t, w.source.vhost)
 	}
 }
 
-func (w *world) play(o obstacle, free *ports, rabbit bool) {
-	w.startBrokers(free, rabbit)
+func (w *world) play(o obstacle, rabbit bool) {
+	w.startBrokers(rabbit)
 	if o.name == "unroutable" {
 		w.via = "unbound"
 		w.target.with(func(ch *amqp.Channel) { must(w.t, ch.ExchangeDeclare(w.via, "fanout", true, false, false, false, nil)) })

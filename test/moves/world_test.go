@@ -158,9 +158,15 @@ func (w *world) finish() {
 	}()
 	deadline, stop := context.WithTimeout(ctx, patience)
 	defer stop()
+	looks, empty := 0, 0
 	poll(deadline, func() bool {
-		gone := w.source.empty() && w.target.empty()
-		if w.collect(); gone || len(w.arrived) == w.count {
+		// Messages that are nowhere end the wait early. A list of queues is no snapshot, and may miss one that is just moving.
+		if looks++; looks%10 == 0 {
+			if empty++; !w.source.empty() || !w.target.empty() {
+				empty = 0
+			}
+		}
+		if w.collect(); empty == 10 || len(w.arrived) == w.count {
 			return true
 		}
 		select {
