@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	idleBytes        = 24 << 20  // an idle broker, resident; most of it are pages of the program
+	idleBytes        = 20 << 20  // an idle broker, resident; most of it are pages of the program
 	idleConnections  = 10_000    // connections that do nothing
 	connectionsBytes = 300 << 20 // a broker with that many, resident
 )
