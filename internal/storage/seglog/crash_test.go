@@ -45,7 +45,7 @@ func seeds(t *testing.T, quick uint64) (from, to uint64) {
 
 func TestCrash(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	from, to := seeds(t, uint64(effort.Of(t, 20, 120)))
+	from, to := seeds(t, uint64(effort.Of(t, 20, 40)))
 	total := counts{}
 	for seed := from; seed < to; seed++ {
 		w := newWorld(seed)

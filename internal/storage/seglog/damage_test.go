@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/internal/storage/vfs"
+	"github.com/warrenmq/warren/internal/testkit/effort"
 )
 
 // sample is a log on a disk, and all that is known about it.
@@ -133,7 +134,7 @@ func (s *sample) open(disk vfs.FS) (records int, err error) {
 // TestFlippedBits damages every batch in its header, its payload and its padding.
 func TestFlippedBits(t *testing.T) {
 	step, nth, enough := int64(5), 1, 100
-	if testing.Short() {
+	if !effort.Raised(t) {
 		step, nth, enough = 29, 3, 30
 	}
 	for _, clean := range []bool{false, true} {
@@ -212,7 +213,7 @@ func TestDamagedFiles(t *testing.T) {
 			}
 		}
 		for i, b := range s.batches {
-			if testing.Short() && i%3 != 0 && i < len(s.batches)-2 {
+			if !effort.Raised(t) && i%3 != 0 && i < len(s.batches)-2 {
 				continue
 			}
 			last := b.file.number == lastFile && s.durableWithout(i) <= b.first

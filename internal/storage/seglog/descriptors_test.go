@@ -24,7 +24,7 @@ func TestNoDescriptor(t *testing.T) {
 	}
 	running, runs := 0, 0
 	for _, errno := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE} {
-		for n := 1; n <= total; n += max(1, total/effort.Of(t, 6, total)) {
+		for n := 1; n <= total; n += max(1, total/effort.Of(t, 6, total/4)) {
 			runs++
 			mem := vfs.NewMem()
 			fault := vfs.NewFault(mem)

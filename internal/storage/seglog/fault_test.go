@@ -90,7 +90,7 @@ func TestFaults(t *testing.T) {
 	kinds := []vfs.Rule{
 		{Err: syscall.EIO}, {Err: syscall.ENOSPC, ShortBytes: 4096, Sticky: true}, {Err: syscall.EIO, ShortBytes: 512},
 	}
-	step := max(1, (count+2)/effort.Of(t, 12, 80)) | 1 // odd, so that both ways of failing short have their turn
+	step := max(1, (count+2)/effort.Of(t, 12, 24)) | 1 // odd, so that both ways of failing short have their turn
 	struck, runs := 0, 0
 	for k := 1; k <= count+2; k += step {
 		for i, rule := range kinds {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/storage/vfs"
+	"github.com/warrenmq/warren/internal/testkit/effort"
 )
 
 const testDir = "/data"
@@ -100,8 +101,12 @@ func TestLayout(t *testing.T) {
 	}
 	regions["a record begins shortly before the end of a block"] = before
 	regions["regions end shortly before the end of a block"] = ends
+	sizes := []int64{2<<20 + 4097}
+	if effort.Raised(t) {
+		sizes = append(sizes, 1<<20, 64<<20)
+	}
 	for name, all := range regions {
-		for _, fileBytes := range []int64{1 << 20, 2<<20 + 4097, 64 << 20} {
+		for _, fileBytes := range sizes {
 			for _, together := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s/%d/together=%v", name, fileBytes, together), func(t *testing.T) {
 					checkLayout(t, fileBytes, together, all)

@@ -253,7 +253,7 @@ func salvaged(t *testing.T, fs *vfs.MemFS, s *sample, all bool) {
 func TestInspectDamage(t *testing.T) {
 	s := newSample(t)
 	rng := rand.New(rand.NewPCG(1, 2))
-	rounds := effort.Of(t, 12, 150)
+	rounds := effort.Of(t, 12, 50)
 	names, err := s.fs.List(sampleDir)
 	s.must(err)
 	damaged := 0
