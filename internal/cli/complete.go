@@ -20,6 +20,16 @@ import (
 // completeTime limits how long the shell waits for the broker after TAB was pressed.
 const completeTime = time.Second
 
+// completeTimeKey is for a context with another limit. A test needs it, because a busy machine can take a second.
+type completeTimeKey struct{}
+
+func completeLimit(cmd *cobra.Command) time.Duration {
+	if limit, ok := cmd.Context().Value(completeTimeKey{}).(time.Duration); ok {
+		return limit
+	}
+	return completeTime
+}
+
 // completion says how to complete an argument or the value of a flag.
 type completion struct {
 	names  string   // the list in the management API: "queues", "exchanges", "vhosts", "users" ...
@@ -163,7 +173,7 @@ func (c completion) live(cmd *cobra.Command, args []string, begun string) []stri
 		return nil
 	}
 	defer api.Close()
-	ctx, cancel := context.WithTimeout(cmd.Context(), completeTime)
+	ctx, cancel := context.WithTimeout(cmd.Context(), completeLimit(cmd))
 	defer cancel()
 	names, err := api.Names(ctx, c.names, vhost, begun)
 	if err != nil {
@@ -202,7 +212,7 @@ func completionAPI(cmd *cobra.Command) (api *mgmtclient.Client, vhost string) {
 			return nil, ""
 		}
 	}
-	api, err = mgmtclient.New(mgmtclient.Config{URL: base, User: uri.Username, Password: uri.Password, Timeout: completeTime, TLS: secure})
+	api, err = mgmtclient.New(mgmtclient.Config{URL: base, User: uri.Username, Password: uri.Password, Timeout: completeLimit(cmd), TLS: secure})
 	if err != nil {
 		return nil, ""
 	}

@@ -2,11 +2,13 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -25,8 +27,12 @@ type answer struct {
 // asked carries out a command line, as the shell does when TAB is pressed.
 func asked(t *testing.T, words ...string) answer {
 	t.Helper()
+	return askedWith(t.Context(), words...)
+}
+
+func askedWith(ctx context.Context, words ...string) answer {
 	var stdout, stderr bytes.Buffer
-	code := Run(t.Context(), words, strings.NewReader(""), &stdout, &stderr)
+	code := Run(ctx, words, strings.NewReader(""), &stdout, &stderr)
 	return answer{code, stdout.String(), stderr.String()}
 }
 
@@ -34,7 +40,7 @@ func asked(t *testing.T, words ...string) answer {
 // being typed.
 func completed(t *testing.T, words ...string) (lines []string, directive string) {
 	t.Helper()
-	got := asked(t, append([]string{"__complete"}, words...)...)
+	got := askedWith(context.WithValue(t.Context(), completeTimeKey{}, 5*time.Minute), append([]string{"__complete"}, words...)...)
 	all := strings.Split(strings.TrimSuffix(got.stdout, "\n"), "\n")
 	if got.code != command.ExitOK || !strings.HasPrefix(all[len(all)-1], ":") {
 		t.Fatalf("%q: %+v", words, got)

@@ -13,9 +13,9 @@ import (
 	"github.com/warrenmq/warren/internal/cli/command"
 )
 
-// A port on which something else listens is called so, by every command that connects.
+// A port on which something else listens is called so, by every command that connects. Only an HTTP server stays
+// silent until the timeout. The probe after it has two seconds, so no other test runs meanwhile.
 func TestWrongPorts(t *testing.T) {
-	t.Parallel()
 	page := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
 	plain, secure := httptest.NewServer(page), httptest.NewUnstartedServer(page)
 	secure.Config.ErrorLog = log.New(io.Discard, "", 0) // of handshakes that are none
@@ -30,11 +30,11 @@ func TestWrongPorts(t *testing.T) {
 		want []string
 	}{
 		{"get q --timeout 500ms --url amqp://guest:guest@" + web, []string{"cannot connect to amqp://guest@" + web + "/: ", isHTTP}},
-		{"get q --timeout 500ms --url amqps://guest:guest@" + web, []string{isHTTP}},
-		{"get q --timeout 500ms --url amqp://guest:guest@" + https, []string{"the port requires TLS; use an amqps:// URL"}},
-		{"get q --timeout 500ms --url amqps://guest:guest@" + amqp, []string{"the port speaks AMQP without TLS; use an amqp:// URL"}},
+		{"get q --url amqps://guest:guest@" + web, []string{isHTTP}},
+		{"get q --url amqp://guest:guest@" + https, []string{"the port requires TLS; use an amqps:// URL"}},
+		{"get q --url amqps://guest:guest@" + amqp, []string{"the port speaks AMQP without TLS; use an amqp:// URL"}},
 		{"dlq ls q --timeout 500ms --url amqp://guest:guest@" + web, []string{isHTTP}},
-		{"dlq ls q --timeout 500ms --url amqp://guest:guest@" + https, []string{"the port requires TLS; use an amqps:// URL"}},
+		{"dlq ls q --url amqp://guest:guest@" + https, []string{"the port requires TLS; use an amqps:// URL"}},
 		{"bench --timeout 500ms --url amqp://guest:guest@" + web, []string{isHTTP}},
 		{"doctor --api http://" + amqp, []string{"is not a management API: it does not speak HTTP"}},
 		{"doctor --api https://" + web, []string{"use an http:// URL"}},

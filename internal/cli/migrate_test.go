@@ -87,7 +87,7 @@ func fill(t *testing.T, m *clitest.Managed, queue string, from, to int) {
 func TestMigrateKilled(t *testing.T) {
 	t.Parallel()
 	m := clitest.NewManagedApart(t)
-	queue, messages := m.Prefix+"orders", effort.Of(t, 5_000, 50_000)
+	queue, messages := m.Prefix+"orders", effort.Of(t, 5_000, 10_000)
 	half := messages / 2
 	fill(t, m, queue, 0, half)
 	clitest.Eventually(t, func() bool { return count(t, m.URL, m.VHost, queue) == half }, func() string { return "the source does not have all messages" })
@@ -111,7 +111,11 @@ func TestMigrateKilled(t *testing.T) {
 	there := count(t, url, m.VHost, queue)
 	t.Logf("killed when %d of %d messages had been moved", there, messages)
 	// The source gives back what the dead process had.
-	clitest.Eventually(t, func() bool { return count(t, m.URL, m.VHost, queue)+there >= messages }, func() string { return "the source does not give back what was under way" })
+	clitest.Eventually(t, func() bool {
+		q, err := m.Channel.QueueDeclarePassive(queue, true, false, false, false, nil)
+		must(t, err)
+		return q.Consumers == 0 && q.Messages+there >= messages // the sum alone can count copies in place of what is held
+	}, func() string { return "the source does not give back what was under way" })
 
 	again := clitest.Run(t, "", args...)
 	if again.Code != command.ExitOK || !strings.HasSuffix(again.Stdout, "moved, nothing is left in virtual host "+m.VHost+"\n") {

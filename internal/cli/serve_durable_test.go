@@ -138,10 +138,10 @@ func TestServeKeepsVhosts(t *testing.T) {
 func TestServeEndsWithItsDisk(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	s := clitest.StartServer(t, "--listen", "127.0.0.1:0", "--data", dir)
+	clitest.Run(t, "", "declare", "queue", "q", "--url", "amqp://"+s.Addresses[0]).Want(t, command.ExitOK, "queue q: 0 messages, 0 consumers\n", "")
 	if err := os.Rename(dir, dir+".gone"); err != nil { // RemoveAll can fail while the broker still makes files
 		t.Fatal(err)
 	}
-	clitest.Run(t, "", "declare", "queue", "q", "--url", "amqp://"+s.Addresses[0]).Want(t, command.ExitOK, "queue q: 0 messages, 0 consumers\n", "")
 	line := strings.Repeat("x", 200_000) + "\n"
 	const lines = 700 // more than two files
 	got := clitest.Run(t, strings.Repeat(line, lines), "publish", "-q", "q", "--url", "amqp://"+s.Addresses[0])

@@ -58,7 +58,7 @@ func TestServeManagementTaken(t *testing.T) {
 		t.Skipf("the default port is in use here, by somebody who may go: %v", err)
 	}
 	defer held.Close()
-	s := clitest.StartServer(t, "--listen", "127.0.0.1:0")
+	s := clitest.StartServerAtDefault(t, "--listen", "127.0.0.1:0")
 	const want = ", no management API: :15672 is already in use (choose another address with --management, or off)"
 	if s.Management != want {
 		t.Errorf("start line ends in %q", s.Management)

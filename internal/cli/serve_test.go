@@ -16,6 +16,7 @@ import (
 	"github.com/warrenmq/warren/internal/cli/command"
 	"github.com/warrenmq/warren/internal/cli/connect"
 	"github.com/warrenmq/warren/internal/platform/version"
+	"github.com/warrenmq/warren/internal/testkit/port"
 )
 
 func TestServe(t *testing.T) {
@@ -23,7 +24,7 @@ func TestServe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := clitest.StartServer(t, "--listen", "127.0.0.1:0", "--listen", "127.0.0.1:0", "--user-hash", "anna:"+hash, "--vhost", "shop")
+	s := clitest.StartServer(t, "--listen", port.Reserve(t), "--listen", "127.0.0.1:0", "--user-hash", "anna:"+hash, "--vhost", "shop")
 	if len(s.Addresses) != 2 || s.Addresses[0] == s.Addresses[1] {
 		t.Fatalf("listens on %v", s.Addresses)
 	}

@@ -24,17 +24,29 @@ type Server struct {
 
 var startLine = regexp.MustCompile(`^WarrenMQ (\S+) listening on (.*) \((memory only: nothing survives a restart|data in [^)]*)\)(.*)\nServer startup complete; clients can connect\.\n$`)
 
-// StartServer runs a Server until the test ends. It keeps its data in memory unless args
-// say otherwise. StartServer returns once the start line has been printed.
+// StartServer runs a Server until the test ends. Unless args say otherwise, it keeps its data in memory, and its
+// management API stays off the default port, where the commands of other tests would find it. StartServer returns once
+// the start line has been printed.
 func StartServer(t *testing.T, args ...string) *Server {
+	t.Helper()
+	if !slices.Contains(args, "--management") {
+		args = append(args, "--management", "127.0.0.1:0")
+	}
+	return StartServerAtDefault(t, args...)
+}
+
+// StartServerAtDefault is StartServer that leaves the address of the management API to args and the defaults.
+func StartServerAtDefault(t *testing.T, args ...string) *Server {
 	t.Helper()
 	if !slices.Contains(args, "--data") {
 		args = append(args, "--memory")
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	s := &Server{Stdout: &WatchedBuffer{}, Stderr: &WatchedBuffer{}, Stop: stop, Code: make(chan int, 1)}
-	t.Cleanup(stop)
+	ended := make(chan struct{})
+	t.Cleanup(func() { stop(); <-ended }) // until then it writes to a directory that the test is about to remove
 	go func() {
+		defer close(ended)
 		s.Code <- cli.Run(ctx, append([]string{"serve"}, args...), strings.NewReader(""), s.Stdout, s.Stderr)
 	}()
 	Eventually(t, func() bool { return strings.HasSuffix(s.Stdout.String(), "\n") }, func() string { return "no start line; " + s.Stderr.String() })

@@ -29,6 +29,7 @@ func names(t *testing.T, dir string) (list []string) {
 // TestResume: what was interrupted goes on with whole rounds, and what is there
 // stays as it is.
 func TestResume(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -93,6 +94,7 @@ func fileName(t *testing.T, dir string) string {
 // TestRecordedAnew: without resume nothing of a row's earlier records is left, and
 // other rows stay.
 func TestRecordedAnew(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

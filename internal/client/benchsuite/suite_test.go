@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/xml"
 	"errors"
+	"flag"
 	"io"
 	"math"
 	"net"
@@ -23,7 +24,12 @@ import (
 	"github.com/warrenmq/warren/internal/client/loadgen"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	if err := flag.Set("test.parallel", "4"); err != nil { // tests that run in parallel mostly wait
+		panic(err)
+	}
+	goleak.VerifyTestMain(m)
+}
 
 // address is how a load reaches a broker of this process.
 func address(t *testing.T) *loadgen.Broker {
@@ -69,6 +75,7 @@ func TestRows(t *testing.T) {
 
 // TestSuite measures some rows of two brokers and makes a table of the files.
 func TestSuite(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -139,6 +146,7 @@ func TestEncrypted(t *testing.T) {
 
 // TestTurns: the brokers take turns, and another one begins each round.
 func TestTurns(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

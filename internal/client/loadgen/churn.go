@@ -44,8 +44,8 @@ func RunChurn(ctx context.Context, b *Broker, c *Churn) (*Report, error) {
 		ctx, cancel = context.WithTimeout(ctx, c.Duration+churnGrace)
 		defer cancel()
 	}
-	more := func(n int64) bool {
-		return (c.Count == 0 || n < c.Count) && (c.Duration == 0 || time.Since(start) < c.Duration) && ctx.Err() == nil
+	more := func(n int64) bool { // a worker that a busy machine starts late still does one
+		return (c.Count == 0 || n < c.Count) && (c.Duration == 0 || n == 0 || time.Since(start) < c.Duration) && ctx.Err() == nil
 	}
 	for range c.Workers {
 		wg.Go(func() {

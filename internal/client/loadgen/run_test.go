@@ -252,8 +252,13 @@ func testOmission(t *testing.T, r *rig) {
 	defer cancel()
 	var pause time.Duration
 	cfg := Config{Producers: 1, Queues: []string{"q"}, BodyBytes: 16, Confirm: 1, Rate: 1000, PublishCount: 200, Interval: 20 * time.Millisecond, stallEvery: 50 * time.Millisecond}
+	var last time.Duration
+	steps := 0 // of at least 50 ms since the first publish, each with a look for stalls
 	cfg.Progress = func(s Sample) {
-		if s.At > 300*time.Millisecond && pause == 0 {
+		if steps == 0 && s.Published > 0 || steps > 0 && s.At >= last+50*time.Millisecond {
+			steps, last = steps+1, s.At
+		}
+		if steps == 7 && pause == 0 {
 			pause = time.Since(held)
 			r.b.ReleaseConfirms()
 		}
@@ -267,9 +272,9 @@ func testOmission(t *testing.T, r *rig) {
 	if l == nil || l.Count != 200 || l.P50 < 150 || l.Max < 250 {
 		t.Errorf("confirms were held for %v and the latency is %+v", pause, l)
 	}
-	// The pause has room for so many looks, whatever the interval of the progress is. On a
-	// busy machine some come late.
-	if n := rep.StalledSeconds; n < 2 || n > int(pause/(50*time.Millisecond))+1 || rep.StalledWorkerSeconds != n {
+	// The run has room for so many looks, whatever the interval of the progress is. On a
+	// busy machine some come late, and the load can also stand still after the pause.
+	if n := rep.StalledSeconds; n < 2 || n > int(time.Since(held)/(50*time.Millisecond))+1 || rep.StalledWorkerSeconds != n {
 		t.Errorf("confirms were held for %v, and that is %d stalls of all and %d of single ones", pause, n, rep.StalledWorkerSeconds)
 	}
 }

@@ -3,7 +3,6 @@ package mgmtclient
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -12,6 +11,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/warrenmq/warren/internal/testkit/port"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -141,12 +142,7 @@ func TestFailuresSayWhatToDo(t *testing.T) {
 }
 
 func TestNobodyThere(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
-	_, err = client(t, "http://"+l.Addr().String()).Whoami(t.Context())
+	_, err := client(t, "http://"+port.Reserve(t)).Whoami(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "connection refused. On RabbitMQ, enable the management plugin") {
 		t.Error(err)
 	}

@@ -3,7 +3,6 @@ package mover
 import (
 	"errors"
 	"testing"
-	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 )
@@ -19,7 +18,7 @@ func TestAPublishersOffsetMakesNoStream(t *testing.T) {
 		}
 		n.fill("from", 1, 5, 1)
 		p := n.pipe("from", "missing", -1)
-		p.Poll, p.Stalled = poll, func(error, time.Duration) error { return errEnough }
+		p.Poll, p.Stalled = poll, giveUp
 		if err := p.Run(t.Context()); !errors.Is(err, errEnough) {
 			t.Fatal(err)
 		}

@@ -13,6 +13,14 @@ import (
 
 var errEnough = errors.New("enough")
 
+// giveUp ends a pipe at the first copy that is not stored. A confirm that is only late, as on a busy machine, is no reason.
+func giveUp(why error, _ time.Duration) error {
+	if why == nil || errors.Is(why, ErrSlow) {
+		return nil
+	}
+	return errEnough
+}
+
 // strict is a queue that drops a message at its first failed delivery.
 func strict() amqp.Table { return amqp.Table{"x-queue-type": "quorum", "x-delivery-limit": 0} }
 
@@ -44,7 +52,7 @@ func TestGivingUpUsesNoDeliveryLimit(t *testing.T) {
 		n.fill("from", 0, 10, 1)
 		for _, to := range []string{"to", "to", "missing"} {
 			p := n.pipe("from", to, -1)
-			p.Poll, p.Stalled = poll, func(error, time.Duration) error { return errEnough }
+			p.Poll, p.Stalled = poll, giveUp
 			if err := p.Run(t.Context()); !errors.Is(err, errEnough) {
 				t.Fatal(err)
 			}
@@ -61,7 +69,7 @@ func TestHolesInABatch(t *testing.T) {
 	n.declare("to", nil)
 	n.fill("from", 0, 9, 1)
 	p := n.pipe("from", "to", -1)
-	p.Poll, p.Stalled = true, func(error, time.Duration) error { return errEnough } // polling makes them one batch
+	p.Poll, p.Stalled = true, giveUp // polling makes them one batch
 	p.Copy = func(d *amqp.Delivery) (Copy, error) {
 		if d.MessageId == "2" || d.MessageId == "5" {
 			return Copy{To: Route{Key: "missing"}, Message: Message(d)}, nil

@@ -30,6 +30,7 @@ func TestAutoDeleteSource(t *testing.T) {
 		}
 		n.shovel("s", map[string]any{"src-queue": "from", "src-predeclared": true, "dest-queue": "full"})
 		n.await("blocked_status", "blocked")
+		n.await("reason", "full") // and not just slow
 		n.ask(http.MethodDelete, "shovels/vhost/%2F/s/restart", "")
 		n.ask(http.MethodDelete, "shovels/vhost/%2F/s", "")
 		left(7)

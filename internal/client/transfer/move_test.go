@@ -86,6 +86,7 @@ func TestDeliveryLimit(t *testing.T) {
 		}
 		n.shovel("s", map[string]any{"src-queue": "from", "dest-queue": "to", "ack-mode": mode})
 		n.await("blocked_status", "blocked")
+		n.await("reason", "full") // and not just slow
 		n.ask(http.MethodDelete, "shovels/vhost/%2F/s", "")
 		eventually(t, "the rest is back", func() bool { return declare(t, ch, "from", strict) == 7 && declare(t, ch, "to", small) == 3 })
 	}
