@@ -86,6 +86,7 @@ func (l *load) run() (err error) {
 		cancel()
 		return err
 	}
+	fmt.Println("begin") // for bench/cmd/clients, which takes the broker's processor time from here
 	start := time.Now()
 	sent, confirmed, came := l.sent.Load(), l.confirmed.Load(), l.came.Load()
 	if err := l.wait(ctx, failed, l.length); err != nil {
