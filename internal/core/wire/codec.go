@@ -19,6 +19,14 @@ func bit(v bool, n uint) uint8 {
 	return 0
 }
 
+// readBits reads an octet into flags, from its lowest bit on.
+func readBits(r *amqp.Reader, flags ...*bool) {
+	bits := r.Octet()
+	for i, flag := range flags {
+		*flag = bits&(1<<i) != 0
+	}
+}
+
 func appendOctet(dst []byte, v uint8) []byte   { return append(dst, v) }
 func appendShort(dst []byte, v uint16) []byte  { return binary.BigEndian.AppendUint16(dst, v) }
 func appendLong(dst []byte, v uint32) []byte   { return binary.BigEndian.AppendUint32(dst, v) }

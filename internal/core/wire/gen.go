@@ -151,11 +151,7 @@ func writeLookups(b *bytes.Buffer, methods []method) {
 	b.WriteString("// decodeArgs reads the arguments of method id, nil if there is no such method.\n")
 	b.WriteString("func decodeArgs(id MethodID, r *amqp.Reader) Method {\nswitch id {\n")
 	for _, m := range methods {
-		fmt.Fprintf(b, "case ID%s:\nm := new(%s)\n", m.goName, m.goName)
-		if len(m.fields) > 0 {
-			b.WriteString("m.decode(r)\n")
-		}
-		b.WriteString("return m\n")
+		writeDecode(b, m)
 	}
 	b.WriteString("}\nreturn nil\n}\n\n")
 }
@@ -170,9 +166,6 @@ func writeMethod(b *bytes.Buffer, m method) {
 	b.WriteString("}\n\n")
 	fmt.Fprintf(b, "// ID implements Method.\nfunc (*%s) ID() MethodID { return ID%s }\n\n", m.goName, m.goName)
 	writeAppend(b, m)
-	if len(m.fields) > 0 {
-		writeDecode(b, m)
-	}
 }
 
 // bitRun returns the number of consecutive bits from i on, at most 8, which fill one octet.
@@ -185,15 +178,7 @@ func bitRun(fields []field, i int) int {
 }
 
 func writeAppend(b *bytes.Buffer, m method) {
-	recv := "*" + m.goName
-	for _, f := range m.fields {
-		if f.name != "_" {
-			recv = "m *" + m.goName
-			break
-		}
-	}
-	fmt.Fprintf(b, "// AppendTo implements Method.\nfunc (%s) AppendTo(dst []byte) []byte {\n", recv)
-	fmt.Fprintf(b, "dst = appendLong(dst, uint32(ID%s))\n", m.goName)
+	calls := []string{fmt.Sprintf("appendLong(dst, uint32(ID%s))", m.goName)}
 	for i := 0; i < len(m.fields); i++ {
 		f := m.fields[i]
 		switch {
@@ -208,36 +193,45 @@ func writeAppend(b *bytes.Buffer, m method) {
 			if len(args) == 0 {
 				args = []string{"0"}
 			}
-			fmt.Fprintf(b, "dst = append(dst, %s)\n", strings.Join(args, "|"))
+			calls = append(calls, fmt.Sprintf("append(dst, %s)", strings.Join(args, "|")))
 			i += n - 1
 		case f.name == "_" && goTypes[f.kind] == "string":
-			fmt.Fprintf(b, "dst = amqp.Append%s(dst, \"\")\n", camel(f.kind))
+			calls = append(calls, fmt.Sprintf("amqp.Append%s(dst, \"\")", camel(f.kind)))
 		case f.name == "_":
-			fmt.Fprintf(b, "dst = append%s(dst, 0)\n", camel(f.kind))
+			calls = append(calls, fmt.Sprintf("append%s(dst, 0)", camel(f.kind)))
 		case goTypes[f.kind] == "string" || f.kind == "table":
-			fmt.Fprintf(b, "dst = amqp.Append%s(dst, m.%s)\n", camel(f.kind), camel(f.name))
+			calls = append(calls, fmt.Sprintf("amqp.Append%s(dst, m.%s)", camel(f.kind), camel(f.name)))
 		default:
-			fmt.Fprintf(b, "dst = append%s(dst, m.%s)\n", camel(f.kind), camel(f.name))
+			calls = append(calls, fmt.Sprintf("append%s(dst, m.%s)", camel(f.kind), camel(f.name)))
 		}
 	}
-	b.WriteString("return dst\n}\n\n")
+	fmt.Fprintf(b, "// AppendTo implements Method.\nfunc (m *%s) AppendTo(dst []byte) []byte {\n", m.goName)
+	for _, call := range calls[:len(calls)-1] {
+		fmt.Fprintf(b, "dst = %s\n", call)
+	}
+	fmt.Fprintf(b, "return %s\n}\n\n", calls[len(calls)-1])
 }
 
+// writeDecode writes the case of a method in decodeArgs.
 func writeDecode(b *bytes.Buffer, m method) {
-	recv := "*" + m.goName
-	for _, f := range m.fields {
-		if f.name != "_" {
-			recv = "m *" + m.goName
-			break
-		}
+	if len(m.fields) == 0 {
+		fmt.Fprintf(b, "case ID%s:\nreturn new(%[1]s)\n", m.goName)
+		return
 	}
-	fmt.Fprintf(b, "func (%s) decode(r *amqp.Reader) {\n", recv)
+	fmt.Fprintf(b, "case ID%s:\nm := new(%[1]s)\n", m.goName)
 	for i := 0; i < len(m.fields); i++ {
-		f := m.fields[i]
-		switch {
+		switch f := m.fields[i]; {
 		case f.kind == "bit":
 			n := bitRun(m.fields, i)
-			writeDecodeBits(b, m.fields[i:i+n])
+			b.WriteString("readBits(r")
+			for _, bit := range m.fields[i : i+n] {
+				if bit.name == "_" {
+					b.WriteString(", new(bool)")
+				} else {
+					b.WriteString(", &m." + camel(bit.name))
+				}
+			}
+			b.WriteString(")\n")
 			i += n - 1
 		case f.name == "_":
 			fmt.Fprintf(b, "r.Skip%s()\n", camel(f.kind))
@@ -245,25 +239,5 @@ func writeDecode(b *bytes.Buffer, m method) {
 			fmt.Fprintf(b, "m.%s = r.%s()\n", camel(f.name), camel(f.kind))
 		}
 	}
-	b.WriteString("}\n\n")
-}
-
-func writeDecodeBits(b *bytes.Buffer, bits []field) {
-	named := 0
-	for _, f := range bits {
-		if f.name != "_" {
-			named++
-		}
-	}
-	if named == 0 {
-		b.WriteString("r.Octet()\n")
-		return
-	}
-	b.WriteString("{\nbits := r.Octet()\n")
-	for j, f := range bits {
-		if f.name != "_" {
-			fmt.Fprintf(b, "m.%s = bits&(1<<%d) != 0\n", camel(f.name), j)
-		}
-	}
-	b.WriteString("}\n")
+	b.WriteString("return m\n")
 }

@@ -227,249 +227,311 @@ func decodeArgs(id MethodID, r *amqp.Reader) Method {
 	switch id {
 	case IDConnectionStart:
 		m := new(ConnectionStart)
-		m.decode(r)
+		m.VersionMajor = r.Octet()
+		m.VersionMinor = r.Octet()
+		m.ServerProperties = r.Table()
+		m.Mechanisms = r.Longstr()
+		m.Locales = r.Longstr()
 		return m
 	case IDConnectionStartOk:
 		m := new(ConnectionStartOk)
-		m.decode(r)
+		m.ClientProperties = r.Table()
+		m.Mechanism = r.Shortstr()
+		m.Response = r.Longstr()
+		m.Locale = r.Shortstr()
 		return m
 	case IDConnectionSecure:
 		m := new(ConnectionSecure)
-		m.decode(r)
+		m.Challenge = r.Longstr()
 		return m
 	case IDConnectionSecureOk:
 		m := new(ConnectionSecureOk)
-		m.decode(r)
+		m.Response = r.Longstr()
 		return m
 	case IDConnectionTune:
 		m := new(ConnectionTune)
-		m.decode(r)
+		m.ChannelMax = r.Short()
+		m.FrameMax = r.Long()
+		m.Heartbeat = r.Short()
 		return m
 	case IDConnectionTuneOk:
 		m := new(ConnectionTuneOk)
-		m.decode(r)
+		m.ChannelMax = r.Short()
+		m.FrameMax = r.Long()
+		m.Heartbeat = r.Short()
 		return m
 	case IDConnectionOpen:
 		m := new(ConnectionOpen)
-		m.decode(r)
+		m.VirtualHost = r.Shortstr()
+		r.SkipShortstr()
+		readBits(r, new(bool))
 		return m
 	case IDConnectionOpenOk:
 		m := new(ConnectionOpenOk)
-		m.decode(r)
+		r.SkipShortstr()
 		return m
 	case IDConnectionClose:
 		m := new(ConnectionClose)
-		m.decode(r)
+		m.ReplyCode = r.Short()
+		m.ReplyText = r.Shortstr()
+		m.ClassID = r.Short()
+		m.MethodID = r.Short()
 		return m
 	case IDConnectionCloseOk:
-		m := new(ConnectionCloseOk)
-		return m
+		return new(ConnectionCloseOk)
 	case IDConnectionBlocked:
 		m := new(ConnectionBlocked)
-		m.decode(r)
+		m.Reason = r.Shortstr()
 		return m
 	case IDConnectionUnblocked:
-		m := new(ConnectionUnblocked)
-		return m
+		return new(ConnectionUnblocked)
 	case IDConnectionUpdateSecret:
 		m := new(ConnectionUpdateSecret)
-		m.decode(r)
+		m.NewSecret = r.Longstr()
+		m.Reason = r.Shortstr()
 		return m
 	case IDConnectionUpdateSecretOk:
-		m := new(ConnectionUpdateSecretOk)
-		return m
+		return new(ConnectionUpdateSecretOk)
 	case IDChannelOpen:
 		m := new(ChannelOpen)
-		m.decode(r)
+		r.SkipShortstr()
 		return m
 	case IDChannelOpenOk:
 		m := new(ChannelOpenOk)
-		m.decode(r)
+		r.SkipLongstr()
 		return m
 	case IDChannelFlow:
 		m := new(ChannelFlow)
-		m.decode(r)
+		readBits(r, &m.Active)
 		return m
 	case IDChannelFlowOk:
 		m := new(ChannelFlowOk)
-		m.decode(r)
+		readBits(r, &m.Active)
 		return m
 	case IDChannelClose:
 		m := new(ChannelClose)
-		m.decode(r)
+		m.ReplyCode = r.Short()
+		m.ReplyText = r.Shortstr()
+		m.ClassID = r.Short()
+		m.MethodID = r.Short()
 		return m
 	case IDChannelCloseOk:
-		m := new(ChannelCloseOk)
-		return m
+		return new(ChannelCloseOk)
 	case IDAccessRequest:
 		m := new(AccessRequest)
-		m.decode(r)
+		m.Realm = r.Shortstr()
+		readBits(r, &m.Exclusive, &m.Passive, &m.Active, &m.Write, &m.Read)
 		return m
 	case IDAccessRequestOk:
 		m := new(AccessRequestOk)
-		m.decode(r)
+		m.Ticket = r.Short()
 		return m
 	case IDExchangeDeclare:
 		m := new(ExchangeDeclare)
-		m.decode(r)
+		r.SkipShort()
+		m.Exchange = r.Shortstr()
+		m.Type = r.Shortstr()
+		readBits(r, &m.Passive, &m.Durable, &m.AutoDelete, &m.Internal, &m.NoWait)
+		m.Arguments = r.Table()
 		return m
 	case IDExchangeDeclareOk:
-		m := new(ExchangeDeclareOk)
-		return m
+		return new(ExchangeDeclareOk)
 	case IDExchangeDelete:
 		m := new(ExchangeDelete)
-		m.decode(r)
+		r.SkipShort()
+		m.Exchange = r.Shortstr()
+		readBits(r, &m.IfUnused, &m.NoWait)
 		return m
 	case IDExchangeDeleteOk:
-		m := new(ExchangeDeleteOk)
-		return m
+		return new(ExchangeDeleteOk)
 	case IDExchangeBind:
 		m := new(ExchangeBind)
-		m.decode(r)
+		r.SkipShort()
+		m.Destination = r.Shortstr()
+		m.Source = r.Shortstr()
+		m.RoutingKey = r.Shortstr()
+		readBits(r, &m.NoWait)
+		m.Arguments = r.Table()
 		return m
 	case IDExchangeBindOk:
-		m := new(ExchangeBindOk)
-		return m
+		return new(ExchangeBindOk)
 	case IDExchangeUnbind:
 		m := new(ExchangeUnbind)
-		m.decode(r)
+		r.SkipShort()
+		m.Destination = r.Shortstr()
+		m.Source = r.Shortstr()
+		m.RoutingKey = r.Shortstr()
+		readBits(r, &m.NoWait)
+		m.Arguments = r.Table()
 		return m
 	case IDExchangeUnbindOk:
-		m := new(ExchangeUnbindOk)
-		return m
+		return new(ExchangeUnbindOk)
 	case IDQueueDeclare:
 		m := new(QueueDeclare)
-		m.decode(r)
+		r.SkipShort()
+		m.Queue = r.Shortstr()
+		readBits(r, &m.Passive, &m.Durable, &m.Exclusive, &m.AutoDelete, &m.NoWait)
+		m.Arguments = r.Table()
 		return m
 	case IDQueueDeclareOk:
 		m := new(QueueDeclareOk)
-		m.decode(r)
+		m.Queue = r.Shortstr()
+		m.MessageCount = r.Long()
+		m.ConsumerCount = r.Long()
 		return m
 	case IDQueueBind:
 		m := new(QueueBind)
-		m.decode(r)
+		r.SkipShort()
+		m.Queue = r.Shortstr()
+		m.Exchange = r.Shortstr()
+		m.RoutingKey = r.Shortstr()
+		readBits(r, &m.NoWait)
+		m.Arguments = r.Table()
 		return m
 	case IDQueueBindOk:
-		m := new(QueueBindOk)
-		return m
+		return new(QueueBindOk)
 	case IDQueuePurge:
 		m := new(QueuePurge)
-		m.decode(r)
+		r.SkipShort()
+		m.Queue = r.Shortstr()
+		readBits(r, &m.NoWait)
 		return m
 	case IDQueuePurgeOk:
 		m := new(QueuePurgeOk)
-		m.decode(r)
+		m.MessageCount = r.Long()
 		return m
 	case IDQueueDelete:
 		m := new(QueueDelete)
-		m.decode(r)
+		r.SkipShort()
+		m.Queue = r.Shortstr()
+		readBits(r, &m.IfUnused, &m.IfEmpty, &m.NoWait)
 		return m
 	case IDQueueDeleteOk:
 		m := new(QueueDeleteOk)
-		m.decode(r)
+		m.MessageCount = r.Long()
 		return m
 	case IDQueueUnbind:
 		m := new(QueueUnbind)
-		m.decode(r)
+		r.SkipShort()
+		m.Queue = r.Shortstr()
+		m.Exchange = r.Shortstr()
+		m.RoutingKey = r.Shortstr()
+		m.Arguments = r.Table()
 		return m
 	case IDQueueUnbindOk:
-		m := new(QueueUnbindOk)
-		return m
+		return new(QueueUnbindOk)
 	case IDBasicQos:
 		m := new(BasicQos)
-		m.decode(r)
+		m.PrefetchSize = r.Long()
+		m.PrefetchCount = r.Short()
+		readBits(r, &m.Global)
 		return m
 	case IDBasicQosOk:
-		m := new(BasicQosOk)
-		return m
+		return new(BasicQosOk)
 	case IDBasicConsume:
 		m := new(BasicConsume)
-		m.decode(r)
+		r.SkipShort()
+		m.Queue = r.Shortstr()
+		m.ConsumerTag = r.Shortstr()
+		readBits(r, &m.NoLocal, &m.NoAck, &m.Exclusive, &m.NoWait)
+		m.Arguments = r.Table()
 		return m
 	case IDBasicConsumeOk:
 		m := new(BasicConsumeOk)
-		m.decode(r)
+		m.ConsumerTag = r.Shortstr()
 		return m
 	case IDBasicCancel:
 		m := new(BasicCancel)
-		m.decode(r)
+		m.ConsumerTag = r.Shortstr()
+		readBits(r, &m.NoWait)
 		return m
 	case IDBasicCancelOk:
 		m := new(BasicCancelOk)
-		m.decode(r)
+		m.ConsumerTag = r.Shortstr()
 		return m
 	case IDBasicPublish:
 		m := new(BasicPublish)
-		m.decode(r)
+		r.SkipShort()
+		m.Exchange = r.Shortstr()
+		m.RoutingKey = r.Shortstr()
+		readBits(r, &m.Mandatory, &m.Immediate)
 		return m
 	case IDBasicReturn:
 		m := new(BasicReturn)
-		m.decode(r)
+		m.ReplyCode = r.Short()
+		m.ReplyText = r.Shortstr()
+		m.Exchange = r.Shortstr()
+		m.RoutingKey = r.Shortstr()
 		return m
 	case IDBasicDeliver:
 		m := new(BasicDeliver)
-		m.decode(r)
+		m.ConsumerTag = r.Shortstr()
+		m.DeliveryTag = r.Longlong()
+		readBits(r, &m.Redelivered)
+		m.Exchange = r.Shortstr()
+		m.RoutingKey = r.Shortstr()
 		return m
 	case IDBasicGet:
 		m := new(BasicGet)
-		m.decode(r)
+		r.SkipShort()
+		m.Queue = r.Shortstr()
+		readBits(r, &m.NoAck)
 		return m
 	case IDBasicGetOk:
 		m := new(BasicGetOk)
-		m.decode(r)
+		m.DeliveryTag = r.Longlong()
+		readBits(r, &m.Redelivered)
+		m.Exchange = r.Shortstr()
+		m.RoutingKey = r.Shortstr()
+		m.MessageCount = r.Long()
 		return m
 	case IDBasicGetEmpty:
 		m := new(BasicGetEmpty)
-		m.decode(r)
+		r.SkipShortstr()
 		return m
 	case IDBasicAck:
 		m := new(BasicAck)
-		m.decode(r)
+		m.DeliveryTag = r.Longlong()
+		readBits(r, &m.Multiple)
 		return m
 	case IDBasicReject:
 		m := new(BasicReject)
-		m.decode(r)
+		m.DeliveryTag = r.Longlong()
+		readBits(r, &m.Requeue)
 		return m
 	case IDBasicRecoverAsync:
 		m := new(BasicRecoverAsync)
-		m.decode(r)
+		readBits(r, &m.Requeue)
 		return m
 	case IDBasicRecover:
 		m := new(BasicRecover)
-		m.decode(r)
+		readBits(r, &m.Requeue)
 		return m
 	case IDBasicRecoverOk:
-		m := new(BasicRecoverOk)
-		return m
+		return new(BasicRecoverOk)
 	case IDBasicNack:
 		m := new(BasicNack)
-		m.decode(r)
+		m.DeliveryTag = r.Longlong()
+		readBits(r, &m.Multiple, &m.Requeue)
 		return m
 	case IDConfirmSelect:
 		m := new(ConfirmSelect)
-		m.decode(r)
+		readBits(r, &m.NoWait)
 		return m
 	case IDConfirmSelectOk:
-		m := new(ConfirmSelectOk)
-		return m
+		return new(ConfirmSelectOk)
 	case IDTxSelect:
-		m := new(TxSelect)
-		return m
+		return new(TxSelect)
 	case IDTxSelectOk:
-		m := new(TxSelectOk)
-		return m
+		return new(TxSelectOk)
 	case IDTxCommit:
-		m := new(TxCommit)
-		return m
+		return new(TxCommit)
 	case IDTxCommitOk:
-		m := new(TxCommitOk)
-		return m
+		return new(TxCommitOk)
 	case IDTxRollback:
-		m := new(TxRollback)
-		return m
+		return new(TxRollback)
 	case IDTxRollbackOk:
-		m := new(TxRollbackOk)
-		return m
+		return new(TxRollbackOk)
 	}
 	return nil
 }
@@ -493,16 +555,7 @@ func (m *ConnectionStart) AppendTo(dst []byte) []byte {
 	dst = appendOctet(dst, m.VersionMinor)
 	dst = amqp.AppendTable(dst, m.ServerProperties)
 	dst = amqp.AppendLongstr(dst, m.Mechanisms)
-	dst = amqp.AppendLongstr(dst, m.Locales)
-	return dst
-}
-
-func (m *ConnectionStart) decode(r *amqp.Reader) {
-	m.VersionMajor = r.Octet()
-	m.VersionMinor = r.Octet()
-	m.ServerProperties = r.Table()
-	m.Mechanisms = r.Longstr()
-	m.Locales = r.Longstr()
+	return amqp.AppendLongstr(dst, m.Locales)
 }
 
 // ConnectionStartOk is connection.start-ok (10.11).
@@ -522,15 +575,7 @@ func (m *ConnectionStartOk) AppendTo(dst []byte) []byte {
 	dst = amqp.AppendTable(dst, m.ClientProperties)
 	dst = amqp.AppendShortstr(dst, m.Mechanism)
 	dst = amqp.AppendLongstr(dst, m.Response)
-	dst = amqp.AppendShortstr(dst, m.Locale)
-	return dst
-}
-
-func (m *ConnectionStartOk) decode(r *amqp.Reader) {
-	m.ClientProperties = r.Table()
-	m.Mechanism = r.Shortstr()
-	m.Response = r.Longstr()
-	m.Locale = r.Shortstr()
+	return amqp.AppendShortstr(dst, m.Locale)
 }
 
 // ConnectionSecure is connection.secure (10.20).
@@ -544,12 +589,7 @@ func (*ConnectionSecure) ID() MethodID { return IDConnectionSecure }
 // AppendTo implements Method.
 func (m *ConnectionSecure) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDConnectionSecure))
-	dst = amqp.AppendLongstr(dst, m.Challenge)
-	return dst
-}
-
-func (m *ConnectionSecure) decode(r *amqp.Reader) {
-	m.Challenge = r.Longstr()
+	return amqp.AppendLongstr(dst, m.Challenge)
 }
 
 // ConnectionSecureOk is connection.secure-ok (10.21).
@@ -563,12 +603,7 @@ func (*ConnectionSecureOk) ID() MethodID { return IDConnectionSecureOk }
 // AppendTo implements Method.
 func (m *ConnectionSecureOk) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDConnectionSecureOk))
-	dst = amqp.AppendLongstr(dst, m.Response)
-	return dst
-}
-
-func (m *ConnectionSecureOk) decode(r *amqp.Reader) {
-	m.Response = r.Longstr()
+	return amqp.AppendLongstr(dst, m.Response)
 }
 
 // ConnectionTune is connection.tune (10.30).
@@ -586,14 +621,7 @@ func (m *ConnectionTune) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDConnectionTune))
 	dst = appendShort(dst, m.ChannelMax)
 	dst = appendLong(dst, m.FrameMax)
-	dst = appendShort(dst, m.Heartbeat)
-	return dst
-}
-
-func (m *ConnectionTune) decode(r *amqp.Reader) {
-	m.ChannelMax = r.Short()
-	m.FrameMax = r.Long()
-	m.Heartbeat = r.Short()
+	return appendShort(dst, m.Heartbeat)
 }
 
 // ConnectionTuneOk is connection.tune-ok (10.31).
@@ -611,14 +639,7 @@ func (m *ConnectionTuneOk) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDConnectionTuneOk))
 	dst = appendShort(dst, m.ChannelMax)
 	dst = appendLong(dst, m.FrameMax)
-	dst = appendShort(dst, m.Heartbeat)
-	return dst
-}
-
-func (m *ConnectionTuneOk) decode(r *amqp.Reader) {
-	m.ChannelMax = r.Short()
-	m.FrameMax = r.Long()
-	m.Heartbeat = r.Short()
+	return appendShort(dst, m.Heartbeat)
 }
 
 // ConnectionOpen is connection.open (10.40).
@@ -634,14 +655,7 @@ func (m *ConnectionOpen) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDConnectionOpen))
 	dst = amqp.AppendShortstr(dst, m.VirtualHost)
 	dst = amqp.AppendShortstr(dst, "")
-	dst = append(dst, 0)
-	return dst
-}
-
-func (m *ConnectionOpen) decode(r *amqp.Reader) {
-	m.VirtualHost = r.Shortstr()
-	r.SkipShortstr()
-	r.Octet()
+	return append(dst, 0)
 }
 
 // ConnectionOpenOk is connection.open-ok (10.41).
@@ -652,14 +666,9 @@ type ConnectionOpenOk struct {
 func (*ConnectionOpenOk) ID() MethodID { return IDConnectionOpenOk }
 
 // AppendTo implements Method.
-func (*ConnectionOpenOk) AppendTo(dst []byte) []byte {
+func (m *ConnectionOpenOk) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDConnectionOpenOk))
-	dst = amqp.AppendShortstr(dst, "")
-	return dst
-}
-
-func (*ConnectionOpenOk) decode(r *amqp.Reader) {
-	r.SkipShortstr()
+	return amqp.AppendShortstr(dst, "")
 }
 
 // ConnectionClose is connection.close (10.50).
@@ -679,15 +688,7 @@ func (m *ConnectionClose) AppendTo(dst []byte) []byte {
 	dst = appendShort(dst, m.ReplyCode)
 	dst = amqp.AppendShortstr(dst, m.ReplyText)
 	dst = appendShort(dst, m.ClassID)
-	dst = appendShort(dst, m.MethodID)
-	return dst
-}
-
-func (m *ConnectionClose) decode(r *amqp.Reader) {
-	m.ReplyCode = r.Short()
-	m.ReplyText = r.Shortstr()
-	m.ClassID = r.Short()
-	m.MethodID = r.Short()
+	return appendShort(dst, m.MethodID)
 }
 
 // ConnectionCloseOk is connection.close-ok (10.51).
@@ -698,9 +699,8 @@ type ConnectionCloseOk struct {
 func (*ConnectionCloseOk) ID() MethodID { return IDConnectionCloseOk }
 
 // AppendTo implements Method.
-func (*ConnectionCloseOk) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDConnectionCloseOk))
-	return dst
+func (m *ConnectionCloseOk) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDConnectionCloseOk))
 }
 
 // ConnectionBlocked is connection.blocked (10.60).
@@ -714,12 +714,7 @@ func (*ConnectionBlocked) ID() MethodID { return IDConnectionBlocked }
 // AppendTo implements Method.
 func (m *ConnectionBlocked) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDConnectionBlocked))
-	dst = amqp.AppendShortstr(dst, m.Reason)
-	return dst
-}
-
-func (m *ConnectionBlocked) decode(r *amqp.Reader) {
-	m.Reason = r.Shortstr()
+	return amqp.AppendShortstr(dst, m.Reason)
 }
 
 // ConnectionUnblocked is connection.unblocked (10.61).
@@ -730,9 +725,8 @@ type ConnectionUnblocked struct {
 func (*ConnectionUnblocked) ID() MethodID { return IDConnectionUnblocked }
 
 // AppendTo implements Method.
-func (*ConnectionUnblocked) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDConnectionUnblocked))
-	return dst
+func (m *ConnectionUnblocked) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDConnectionUnblocked))
 }
 
 // ConnectionUpdateSecret is connection.update-secret (10.70).
@@ -748,13 +742,7 @@ func (*ConnectionUpdateSecret) ID() MethodID { return IDConnectionUpdateSecret }
 func (m *ConnectionUpdateSecret) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDConnectionUpdateSecret))
 	dst = amqp.AppendLongstr(dst, m.NewSecret)
-	dst = amqp.AppendShortstr(dst, m.Reason)
-	return dst
-}
-
-func (m *ConnectionUpdateSecret) decode(r *amqp.Reader) {
-	m.NewSecret = r.Longstr()
-	m.Reason = r.Shortstr()
+	return amqp.AppendShortstr(dst, m.Reason)
 }
 
 // ConnectionUpdateSecretOk is connection.update-secret-ok (10.71).
@@ -765,9 +753,8 @@ type ConnectionUpdateSecretOk struct {
 func (*ConnectionUpdateSecretOk) ID() MethodID { return IDConnectionUpdateSecretOk }
 
 // AppendTo implements Method.
-func (*ConnectionUpdateSecretOk) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDConnectionUpdateSecretOk))
-	return dst
+func (m *ConnectionUpdateSecretOk) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDConnectionUpdateSecretOk))
 }
 
 // ChannelOpen is channel.open (20.10).
@@ -778,14 +765,9 @@ type ChannelOpen struct {
 func (*ChannelOpen) ID() MethodID { return IDChannelOpen }
 
 // AppendTo implements Method.
-func (*ChannelOpen) AppendTo(dst []byte) []byte {
+func (m *ChannelOpen) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDChannelOpen))
-	dst = amqp.AppendShortstr(dst, "")
-	return dst
-}
-
-func (*ChannelOpen) decode(r *amqp.Reader) {
-	r.SkipShortstr()
+	return amqp.AppendShortstr(dst, "")
 }
 
 // ChannelOpenOk is channel.open-ok (20.11).
@@ -796,14 +778,9 @@ type ChannelOpenOk struct {
 func (*ChannelOpenOk) ID() MethodID { return IDChannelOpenOk }
 
 // AppendTo implements Method.
-func (*ChannelOpenOk) AppendTo(dst []byte) []byte {
+func (m *ChannelOpenOk) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDChannelOpenOk))
-	dst = amqp.AppendLongstr(dst, "")
-	return dst
-}
-
-func (*ChannelOpenOk) decode(r *amqp.Reader) {
-	r.SkipLongstr()
+	return amqp.AppendLongstr(dst, "")
 }
 
 // ChannelFlow is channel.flow (20.20).
@@ -817,15 +794,7 @@ func (*ChannelFlow) ID() MethodID { return IDChannelFlow }
 // AppendTo implements Method.
 func (m *ChannelFlow) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDChannelFlow))
-	dst = append(dst, bit(m.Active, 0))
-	return dst
-}
-
-func (m *ChannelFlow) decode(r *amqp.Reader) {
-	{
-		bits := r.Octet()
-		m.Active = bits&(1<<0) != 0
-	}
+	return append(dst, bit(m.Active, 0))
 }
 
 // ChannelFlowOk is channel.flow-ok (20.21).
@@ -839,15 +808,7 @@ func (*ChannelFlowOk) ID() MethodID { return IDChannelFlowOk }
 // AppendTo implements Method.
 func (m *ChannelFlowOk) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDChannelFlowOk))
-	dst = append(dst, bit(m.Active, 0))
-	return dst
-}
-
-func (m *ChannelFlowOk) decode(r *amqp.Reader) {
-	{
-		bits := r.Octet()
-		m.Active = bits&(1<<0) != 0
-	}
+	return append(dst, bit(m.Active, 0))
 }
 
 // ChannelClose is channel.close (20.40).
@@ -867,15 +828,7 @@ func (m *ChannelClose) AppendTo(dst []byte) []byte {
 	dst = appendShort(dst, m.ReplyCode)
 	dst = amqp.AppendShortstr(dst, m.ReplyText)
 	dst = appendShort(dst, m.ClassID)
-	dst = appendShort(dst, m.MethodID)
-	return dst
-}
-
-func (m *ChannelClose) decode(r *amqp.Reader) {
-	m.ReplyCode = r.Short()
-	m.ReplyText = r.Shortstr()
-	m.ClassID = r.Short()
-	m.MethodID = r.Short()
+	return appendShort(dst, m.MethodID)
 }
 
 // ChannelCloseOk is channel.close-ok (20.41).
@@ -886,9 +839,8 @@ type ChannelCloseOk struct {
 func (*ChannelCloseOk) ID() MethodID { return IDChannelCloseOk }
 
 // AppendTo implements Method.
-func (*ChannelCloseOk) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDChannelCloseOk))
-	return dst
+func (m *ChannelCloseOk) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDChannelCloseOk))
 }
 
 // AccessRequest is access.request (30.10).
@@ -908,20 +860,7 @@ func (*AccessRequest) ID() MethodID { return IDAccessRequest }
 func (m *AccessRequest) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDAccessRequest))
 	dst = amqp.AppendShortstr(dst, m.Realm)
-	dst = append(dst, bit(m.Exclusive, 0)|bit(m.Passive, 1)|bit(m.Active, 2)|bit(m.Write, 3)|bit(m.Read, 4))
-	return dst
-}
-
-func (m *AccessRequest) decode(r *amqp.Reader) {
-	m.Realm = r.Shortstr()
-	{
-		bits := r.Octet()
-		m.Exclusive = bits&(1<<0) != 0
-		m.Passive = bits&(1<<1) != 0
-		m.Active = bits&(1<<2) != 0
-		m.Write = bits&(1<<3) != 0
-		m.Read = bits&(1<<4) != 0
-	}
+	return append(dst, bit(m.Exclusive, 0)|bit(m.Passive, 1)|bit(m.Active, 2)|bit(m.Write, 3)|bit(m.Read, 4))
 }
 
 // AccessRequestOk is access.request-ok (30.11).
@@ -935,12 +874,7 @@ func (*AccessRequestOk) ID() MethodID { return IDAccessRequestOk }
 // AppendTo implements Method.
 func (m *AccessRequestOk) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDAccessRequestOk))
-	dst = appendShort(dst, m.Ticket)
-	return dst
-}
-
-func (m *AccessRequestOk) decode(r *amqp.Reader) {
-	m.Ticket = r.Short()
+	return appendShort(dst, m.Ticket)
 }
 
 // ExchangeDeclare is exchange.declare (40.10).
@@ -965,23 +899,7 @@ func (m *ExchangeDeclare) AppendTo(dst []byte) []byte {
 	dst = amqp.AppendShortstr(dst, m.Exchange)
 	dst = amqp.AppendShortstr(dst, m.Type)
 	dst = append(dst, bit(m.Passive, 0)|bit(m.Durable, 1)|bit(m.AutoDelete, 2)|bit(m.Internal, 3)|bit(m.NoWait, 4))
-	dst = amqp.AppendTable(dst, m.Arguments)
-	return dst
-}
-
-func (m *ExchangeDeclare) decode(r *amqp.Reader) {
-	r.SkipShort()
-	m.Exchange = r.Shortstr()
-	m.Type = r.Shortstr()
-	{
-		bits := r.Octet()
-		m.Passive = bits&(1<<0) != 0
-		m.Durable = bits&(1<<1) != 0
-		m.AutoDelete = bits&(1<<2) != 0
-		m.Internal = bits&(1<<3) != 0
-		m.NoWait = bits&(1<<4) != 0
-	}
-	m.Arguments = r.Table()
+	return amqp.AppendTable(dst, m.Arguments)
 }
 
 // ExchangeDeclareOk is exchange.declare-ok (40.11).
@@ -992,9 +910,8 @@ type ExchangeDeclareOk struct {
 func (*ExchangeDeclareOk) ID() MethodID { return IDExchangeDeclareOk }
 
 // AppendTo implements Method.
-func (*ExchangeDeclareOk) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDExchangeDeclareOk))
-	return dst
+func (m *ExchangeDeclareOk) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDExchangeDeclareOk))
 }
 
 // ExchangeDelete is exchange.delete (40.20).
@@ -1012,18 +929,7 @@ func (m *ExchangeDelete) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDExchangeDelete))
 	dst = appendShort(dst, 0)
 	dst = amqp.AppendShortstr(dst, m.Exchange)
-	dst = append(dst, bit(m.IfUnused, 0)|bit(m.NoWait, 1))
-	return dst
-}
-
-func (m *ExchangeDelete) decode(r *amqp.Reader) {
-	r.SkipShort()
-	m.Exchange = r.Shortstr()
-	{
-		bits := r.Octet()
-		m.IfUnused = bits&(1<<0) != 0
-		m.NoWait = bits&(1<<1) != 0
-	}
+	return append(dst, bit(m.IfUnused, 0)|bit(m.NoWait, 1))
 }
 
 // ExchangeDeleteOk is exchange.delete-ok (40.21).
@@ -1034,9 +940,8 @@ type ExchangeDeleteOk struct {
 func (*ExchangeDeleteOk) ID() MethodID { return IDExchangeDeleteOk }
 
 // AppendTo implements Method.
-func (*ExchangeDeleteOk) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDExchangeDeleteOk))
-	return dst
+func (m *ExchangeDeleteOk) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDExchangeDeleteOk))
 }
 
 // ExchangeBind is exchange.bind (40.30).
@@ -1059,20 +964,7 @@ func (m *ExchangeBind) AppendTo(dst []byte) []byte {
 	dst = amqp.AppendShortstr(dst, m.Source)
 	dst = amqp.AppendShortstr(dst, m.RoutingKey)
 	dst = append(dst, bit(m.NoWait, 0))
-	dst = amqp.AppendTable(dst, m.Arguments)
-	return dst
-}
-
-func (m *ExchangeBind) decode(r *amqp.Reader) {
-	r.SkipShort()
-	m.Destination = r.Shortstr()
-	m.Source = r.Shortstr()
-	m.RoutingKey = r.Shortstr()
-	{
-		bits := r.Octet()
-		m.NoWait = bits&(1<<0) != 0
-	}
-	m.Arguments = r.Table()
+	return amqp.AppendTable(dst, m.Arguments)
 }
 
 // ExchangeBindOk is exchange.bind-ok (40.31).
@@ -1083,9 +975,8 @@ type ExchangeBindOk struct {
 func (*ExchangeBindOk) ID() MethodID { return IDExchangeBindOk }
 
 // AppendTo implements Method.
-func (*ExchangeBindOk) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDExchangeBindOk))
-	return dst
+func (m *ExchangeBindOk) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDExchangeBindOk))
 }
 
 // ExchangeUnbind is exchange.unbind (40.40).
@@ -1108,20 +999,7 @@ func (m *ExchangeUnbind) AppendTo(dst []byte) []byte {
 	dst = amqp.AppendShortstr(dst, m.Source)
 	dst = amqp.AppendShortstr(dst, m.RoutingKey)
 	dst = append(dst, bit(m.NoWait, 0))
-	dst = amqp.AppendTable(dst, m.Arguments)
-	return dst
-}
-
-func (m *ExchangeUnbind) decode(r *amqp.Reader) {
-	r.SkipShort()
-	m.Destination = r.Shortstr()
-	m.Source = r.Shortstr()
-	m.RoutingKey = r.Shortstr()
-	{
-		bits := r.Octet()
-		m.NoWait = bits&(1<<0) != 0
-	}
-	m.Arguments = r.Table()
+	return amqp.AppendTable(dst, m.Arguments)
 }
 
 // ExchangeUnbindOk is exchange.unbind-ok (40.51).
@@ -1132,9 +1010,8 @@ type ExchangeUnbindOk struct {
 func (*ExchangeUnbindOk) ID() MethodID { return IDExchangeUnbindOk }
 
 // AppendTo implements Method.
-func (*ExchangeUnbindOk) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDExchangeUnbindOk))
-	return dst
+func (m *ExchangeUnbindOk) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDExchangeUnbindOk))
 }
 
 // QueueDeclare is queue.declare (50.10).
@@ -1157,22 +1034,7 @@ func (m *QueueDeclare) AppendTo(dst []byte) []byte {
 	dst = appendShort(dst, 0)
 	dst = amqp.AppendShortstr(dst, m.Queue)
 	dst = append(dst, bit(m.Passive, 0)|bit(m.Durable, 1)|bit(m.Exclusive, 2)|bit(m.AutoDelete, 3)|bit(m.NoWait, 4))
-	dst = amqp.AppendTable(dst, m.Arguments)
-	return dst
-}
-
-func (m *QueueDeclare) decode(r *amqp.Reader) {
-	r.SkipShort()
-	m.Queue = r.Shortstr()
-	{
-		bits := r.Octet()
-		m.Passive = bits&(1<<0) != 0
-		m.Durable = bits&(1<<1) != 0
-		m.Exclusive = bits&(1<<2) != 0
-		m.AutoDelete = bits&(1<<3) != 0
-		m.NoWait = bits&(1<<4) != 0
-	}
-	m.Arguments = r.Table()
+	return amqp.AppendTable(dst, m.Arguments)
 }
 
 // QueueDeclareOk is queue.declare-ok (50.11).
@@ -1190,14 +1052,7 @@ func (m *QueueDeclareOk) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDQueueDeclareOk))
 	dst = amqp.AppendShortstr(dst, m.Queue)
 	dst = appendLong(dst, m.MessageCount)
-	dst = appendLong(dst, m.ConsumerCount)
-	return dst
-}
-
-func (m *QueueDeclareOk) decode(r *amqp.Reader) {
-	m.Queue = r.Shortstr()
-	m.MessageCount = r.Long()
-	m.ConsumerCount = r.Long()
+	return appendLong(dst, m.ConsumerCount)
 }
 
 // QueueBind is queue.bind (50.20).
@@ -1220,20 +1075,7 @@ func (m *QueueBind) AppendTo(dst []byte) []byte {
 	dst = amqp.AppendShortstr(dst, m.Exchange)
 	dst = amqp.AppendShortstr(dst, m.RoutingKey)
 	dst = append(dst, bit(m.NoWait, 0))
-	dst = amqp.AppendTable(dst, m.Arguments)
-	return dst
-}
-
-func (m *QueueBind) decode(r *amqp.Reader) {
-	r.SkipShort()
-	m.Queue = r.Shortstr()
-	m.Exchange = r.Shortstr()
-	m.RoutingKey = r.Shortstr()
-	{
-		bits := r.Octet()
-		m.NoWait = bits&(1<<0) != 0
-	}
-	m.Arguments = r.Table()
+	return amqp.AppendTable(dst, m.Arguments)
 }
 
 // QueueBindOk is queue.bind-ok (50.21).
@@ -1244,9 +1086,8 @@ type QueueBindOk struct {
 func (*QueueBindOk) ID() MethodID { return IDQueueBindOk }
 
 // AppendTo implements Method.
-func (*QueueBindOk) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDQueueBindOk))
-	return dst
+func (m *QueueBindOk) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDQueueBindOk))
 }
 
 // QueuePurge is queue.purge (50.30).
@@ -1263,17 +1104,7 @@ func (m *QueuePurge) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDQueuePurge))
 	dst = appendShort(dst, 0)
 	dst = amqp.AppendShortstr(dst, m.Queue)
-	dst = append(dst, bit(m.NoWait, 0))
-	return dst
-}
-
-func (m *QueuePurge) decode(r *amqp.Reader) {
-	r.SkipShort()
-	m.Queue = r.Shortstr()
-	{
-		bits := r.Octet()
-		m.NoWait = bits&(1<<0) != 0
-	}
+	return append(dst, bit(m.NoWait, 0))
 }
 
 // QueuePurgeOk is queue.purge-ok (50.31).
@@ -1287,12 +1118,7 @@ func (*QueuePurgeOk) ID() MethodID { return IDQueuePurgeOk }
 // AppendTo implements Method.
 func (m *QueuePurgeOk) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDQueuePurgeOk))
-	dst = appendLong(dst, m.MessageCount)
-	return dst
-}
-
-func (m *QueuePurgeOk) decode(r *amqp.Reader) {
-	m.MessageCount = r.Long()
+	return appendLong(dst, m.MessageCount)
 }
 
 // QueueDelete is queue.delete (50.40).
@@ -1311,19 +1137,7 @@ func (m *QueueDelete) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDQueueDelete))
 	dst = appendShort(dst, 0)
 	dst = amqp.AppendShortstr(dst, m.Queue)
-	dst = append(dst, bit(m.IfUnused, 0)|bit(m.IfEmpty, 1)|bit(m.NoWait, 2))
-	return dst
-}
-
-func (m *QueueDelete) decode(r *amqp.Reader) {
-	r.SkipShort()
-	m.Queue = r.Shortstr()
-	{
-		bits := r.Octet()
-		m.IfUnused = bits&(1<<0) != 0
-		m.IfEmpty = bits&(1<<1) != 0
-		m.NoWait = bits&(1<<2) != 0
-	}
+	return append(dst, bit(m.IfUnused, 0)|bit(m.IfEmpty, 1)|bit(m.NoWait, 2))
 }
 
 // QueueDeleteOk is queue.delete-ok (50.41).
@@ -1337,12 +1151,7 @@ func (*QueueDeleteOk) ID() MethodID { return IDQueueDeleteOk }
 // AppendTo implements Method.
 func (m *QueueDeleteOk) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDQueueDeleteOk))
-	dst = appendLong(dst, m.MessageCount)
-	return dst
-}
-
-func (m *QueueDeleteOk) decode(r *amqp.Reader) {
-	m.MessageCount = r.Long()
+	return appendLong(dst, m.MessageCount)
 }
 
 // QueueUnbind is queue.unbind (50.50).
@@ -1363,16 +1172,7 @@ func (m *QueueUnbind) AppendTo(dst []byte) []byte {
 	dst = amqp.AppendShortstr(dst, m.Queue)
 	dst = amqp.AppendShortstr(dst, m.Exchange)
 	dst = amqp.AppendShortstr(dst, m.RoutingKey)
-	dst = amqp.AppendTable(dst, m.Arguments)
-	return dst
-}
-
-func (m *QueueUnbind) decode(r *amqp.Reader) {
-	r.SkipShort()
-	m.Queue = r.Shortstr()
-	m.Exchange = r.Shortstr()
-	m.RoutingKey = r.Shortstr()
-	m.Arguments = r.Table()
+	return amqp.AppendTable(dst, m.Arguments)
 }
 
 // QueueUnbindOk is queue.unbind-ok (50.51).
@@ -1383,9 +1183,8 @@ type QueueUnbindOk struct {
 func (*QueueUnbindOk) ID() MethodID { return IDQueueUnbindOk }
 
 // AppendTo implements Method.
-func (*QueueUnbindOk) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDQueueUnbindOk))
-	return dst
+func (m *QueueUnbindOk) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDQueueUnbindOk))
 }
 
 // BasicQos is basic.qos (60.10).
@@ -1403,17 +1202,7 @@ func (m *BasicQos) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDBasicQos))
 	dst = appendLong(dst, m.PrefetchSize)
 	dst = appendShort(dst, m.PrefetchCount)
-	dst = append(dst, bit(m.Global, 0))
-	return dst
-}
-
-func (m *BasicQos) decode(r *amqp.Reader) {
-	m.PrefetchSize = r.Long()
-	m.PrefetchCount = r.Short()
-	{
-		bits := r.Octet()
-		m.Global = bits&(1<<0) != 0
-	}
+	return append(dst, bit(m.Global, 0))
 }
 
 // BasicQosOk is basic.qos-ok (60.11).
@@ -1424,9 +1213,8 @@ type BasicQosOk struct {
 func (*BasicQosOk) ID() MethodID { return IDBasicQosOk }
 
 // AppendTo implements Method.
-func (*BasicQosOk) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDBasicQosOk))
-	return dst
+func (m *BasicQosOk) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDBasicQosOk))
 }
 
 // BasicConsume is basic.consume (60.20).
@@ -1450,22 +1238,7 @@ func (m *BasicConsume) AppendTo(dst []byte) []byte {
 	dst = amqp.AppendShortstr(dst, m.Queue)
 	dst = amqp.AppendShortstr(dst, m.ConsumerTag)
 	dst = append(dst, bit(m.NoLocal, 0)|bit(m.NoAck, 1)|bit(m.Exclusive, 2)|bit(m.NoWait, 3))
-	dst = amqp.AppendTable(dst, m.Arguments)
-	return dst
-}
-
-func (m *BasicConsume) decode(r *amqp.Reader) {
-	r.SkipShort()
-	m.Queue = r.Shortstr()
-	m.ConsumerTag = r.Shortstr()
-	{
-		bits := r.Octet()
-		m.NoLocal = bits&(1<<0) != 0
-		m.NoAck = bits&(1<<1) != 0
-		m.Exclusive = bits&(1<<2) != 0
-		m.NoWait = bits&(1<<3) != 0
-	}
-	m.Arguments = r.Table()
+	return amqp.AppendTable(dst, m.Arguments)
 }
 
 // BasicConsumeOk is basic.consume-ok (60.21).
@@ -1479,12 +1252,7 @@ func (*BasicConsumeOk) ID() MethodID { return IDBasicConsumeOk }
 // AppendTo implements Method.
 func (m *BasicConsumeOk) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDBasicConsumeOk))
-	dst = amqp.AppendShortstr(dst, m.ConsumerTag)
-	return dst
-}
-
-func (m *BasicConsumeOk) decode(r *amqp.Reader) {
-	m.ConsumerTag = r.Shortstr()
+	return amqp.AppendShortstr(dst, m.ConsumerTag)
 }
 
 // BasicCancel is basic.cancel (60.30).
@@ -1500,16 +1268,7 @@ func (*BasicCancel) ID() MethodID { return IDBasicCancel }
 func (m *BasicCancel) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDBasicCancel))
 	dst = amqp.AppendShortstr(dst, m.ConsumerTag)
-	dst = append(dst, bit(m.NoWait, 0))
-	return dst
-}
-
-func (m *BasicCancel) decode(r *amqp.Reader) {
-	m.ConsumerTag = r.Shortstr()
-	{
-		bits := r.Octet()
-		m.NoWait = bits&(1<<0) != 0
-	}
+	return append(dst, bit(m.NoWait, 0))
 }
 
 // BasicCancelOk is basic.cancel-ok (60.31).
@@ -1523,12 +1282,7 @@ func (*BasicCancelOk) ID() MethodID { return IDBasicCancelOk }
 // AppendTo implements Method.
 func (m *BasicCancelOk) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDBasicCancelOk))
-	dst = amqp.AppendShortstr(dst, m.ConsumerTag)
-	return dst
-}
-
-func (m *BasicCancelOk) decode(r *amqp.Reader) {
-	m.ConsumerTag = r.Shortstr()
+	return amqp.AppendShortstr(dst, m.ConsumerTag)
 }
 
 // BasicPublish is basic.publish (60.40).
@@ -1548,19 +1302,7 @@ func (m *BasicPublish) AppendTo(dst []byte) []byte {
 	dst = appendShort(dst, 0)
 	dst = amqp.AppendShortstr(dst, m.Exchange)
 	dst = amqp.AppendShortstr(dst, m.RoutingKey)
-	dst = append(dst, bit(m.Mandatory, 0)|bit(m.Immediate, 1))
-	return dst
-}
-
-func (m *BasicPublish) decode(r *amqp.Reader) {
-	r.SkipShort()
-	m.Exchange = r.Shortstr()
-	m.RoutingKey = r.Shortstr()
-	{
-		bits := r.Octet()
-		m.Mandatory = bits&(1<<0) != 0
-		m.Immediate = bits&(1<<1) != 0
-	}
+	return append(dst, bit(m.Mandatory, 0)|bit(m.Immediate, 1))
 }
 
 // BasicReturn is basic.return (60.50).
@@ -1580,15 +1322,7 @@ func (m *BasicReturn) AppendTo(dst []byte) []byte {
 	dst = appendShort(dst, m.ReplyCode)
 	dst = amqp.AppendShortstr(dst, m.ReplyText)
 	dst = amqp.AppendShortstr(dst, m.Exchange)
-	dst = amqp.AppendShortstr(dst, m.RoutingKey)
-	return dst
-}
-
-func (m *BasicReturn) decode(r *amqp.Reader) {
-	m.ReplyCode = r.Short()
-	m.ReplyText = r.Shortstr()
-	m.Exchange = r.Shortstr()
-	m.RoutingKey = r.Shortstr()
+	return amqp.AppendShortstr(dst, m.RoutingKey)
 }
 
 // BasicDeliver is basic.deliver (60.60).
@@ -1610,19 +1344,7 @@ func (m *BasicDeliver) AppendTo(dst []byte) []byte {
 	dst = appendLonglong(dst, m.DeliveryTag)
 	dst = append(dst, bit(m.Redelivered, 0))
 	dst = amqp.AppendShortstr(dst, m.Exchange)
-	dst = amqp.AppendShortstr(dst, m.RoutingKey)
-	return dst
-}
-
-func (m *BasicDeliver) decode(r *amqp.Reader) {
-	m.ConsumerTag = r.Shortstr()
-	m.DeliveryTag = r.Longlong()
-	{
-		bits := r.Octet()
-		m.Redelivered = bits&(1<<0) != 0
-	}
-	m.Exchange = r.Shortstr()
-	m.RoutingKey = r.Shortstr()
+	return amqp.AppendShortstr(dst, m.RoutingKey)
 }
 
 // BasicGet is basic.get (60.70).
@@ -1639,17 +1361,7 @@ func (m *BasicGet) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDBasicGet))
 	dst = appendShort(dst, 0)
 	dst = amqp.AppendShortstr(dst, m.Queue)
-	dst = append(dst, bit(m.NoAck, 0))
-	return dst
-}
-
-func (m *BasicGet) decode(r *amqp.Reader) {
-	r.SkipShort()
-	m.Queue = r.Shortstr()
-	{
-		bits := r.Octet()
-		m.NoAck = bits&(1<<0) != 0
-	}
+	return append(dst, bit(m.NoAck, 0))
 }
 
 // BasicGetOk is basic.get-ok (60.71).
@@ -1671,19 +1383,7 @@ func (m *BasicGetOk) AppendTo(dst []byte) []byte {
 	dst = append(dst, bit(m.Redelivered, 0))
 	dst = amqp.AppendShortstr(dst, m.Exchange)
 	dst = amqp.AppendShortstr(dst, m.RoutingKey)
-	dst = appendLong(dst, m.MessageCount)
-	return dst
-}
-
-func (m *BasicGetOk) decode(r *amqp.Reader) {
-	m.DeliveryTag = r.Longlong()
-	{
-		bits := r.Octet()
-		m.Redelivered = bits&(1<<0) != 0
-	}
-	m.Exchange = r.Shortstr()
-	m.RoutingKey = r.Shortstr()
-	m.MessageCount = r.Long()
+	return appendLong(dst, m.MessageCount)
 }
 
 // BasicGetEmpty is basic.get-empty (60.72).
@@ -1694,14 +1394,9 @@ type BasicGetEmpty struct {
 func (*BasicGetEmpty) ID() MethodID { return IDBasicGetEmpty }
 
 // AppendTo implements Method.
-func (*BasicGetEmpty) AppendTo(dst []byte) []byte {
+func (m *BasicGetEmpty) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDBasicGetEmpty))
-	dst = amqp.AppendShortstr(dst, "")
-	return dst
-}
-
-func (*BasicGetEmpty) decode(r *amqp.Reader) {
-	r.SkipShortstr()
+	return amqp.AppendShortstr(dst, "")
 }
 
 // BasicAck is basic.ack (60.80).
@@ -1717,16 +1412,7 @@ func (*BasicAck) ID() MethodID { return IDBasicAck }
 func (m *BasicAck) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDBasicAck))
 	dst = appendLonglong(dst, m.DeliveryTag)
-	dst = append(dst, bit(m.Multiple, 0))
-	return dst
-}
-
-func (m *BasicAck) decode(r *amqp.Reader) {
-	m.DeliveryTag = r.Longlong()
-	{
-		bits := r.Octet()
-		m.Multiple = bits&(1<<0) != 0
-	}
+	return append(dst, bit(m.Multiple, 0))
 }
 
 // BasicReject is basic.reject (60.90).
@@ -1742,16 +1428,7 @@ func (*BasicReject) ID() MethodID { return IDBasicReject }
 func (m *BasicReject) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDBasicReject))
 	dst = appendLonglong(dst, m.DeliveryTag)
-	dst = append(dst, bit(m.Requeue, 0))
-	return dst
-}
-
-func (m *BasicReject) decode(r *amqp.Reader) {
-	m.DeliveryTag = r.Longlong()
-	{
-		bits := r.Octet()
-		m.Requeue = bits&(1<<0) != 0
-	}
+	return append(dst, bit(m.Requeue, 0))
 }
 
 // BasicRecoverAsync is basic.recover-async (60.100).
@@ -1765,15 +1442,7 @@ func (*BasicRecoverAsync) ID() MethodID { return IDBasicRecoverAsync }
 // AppendTo implements Method.
 func (m *BasicRecoverAsync) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDBasicRecoverAsync))
-	dst = append(dst, bit(m.Requeue, 0))
-	return dst
-}
-
-func (m *BasicRecoverAsync) decode(r *amqp.Reader) {
-	{
-		bits := r.Octet()
-		m.Requeue = bits&(1<<0) != 0
-	}
+	return append(dst, bit(m.Requeue, 0))
 }
 
 // BasicRecover is basic.recover (60.110).
@@ -1787,15 +1456,7 @@ func (*BasicRecover) ID() MethodID { return IDBasicRecover }
 // AppendTo implements Method.
 func (m *BasicRecover) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDBasicRecover))
-	dst = append(dst, bit(m.Requeue, 0))
-	return dst
-}
-
-func (m *BasicRecover) decode(r *amqp.Reader) {
-	{
-		bits := r.Octet()
-		m.Requeue = bits&(1<<0) != 0
-	}
+	return append(dst, bit(m.Requeue, 0))
 }
 
 // BasicRecoverOk is basic.recover-ok (60.111).
@@ -1806,9 +1467,8 @@ type BasicRecoverOk struct {
 func (*BasicRecoverOk) ID() MethodID { return IDBasicRecoverOk }
 
 // AppendTo implements Method.
-func (*BasicRecoverOk) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDBasicRecoverOk))
-	return dst
+func (m *BasicRecoverOk) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDBasicRecoverOk))
 }
 
 // BasicNack is basic.nack (60.120).
@@ -1825,17 +1485,7 @@ func (*BasicNack) ID() MethodID { return IDBasicNack }
 func (m *BasicNack) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDBasicNack))
 	dst = appendLonglong(dst, m.DeliveryTag)
-	dst = append(dst, bit(m.Multiple, 0)|bit(m.Requeue, 1))
-	return dst
-}
-
-func (m *BasicNack) decode(r *amqp.Reader) {
-	m.DeliveryTag = r.Longlong()
-	{
-		bits := r.Octet()
-		m.Multiple = bits&(1<<0) != 0
-		m.Requeue = bits&(1<<1) != 0
-	}
+	return append(dst, bit(m.Multiple, 0)|bit(m.Requeue, 1))
 }
 
 // ConfirmSelect is confirm.select (85.10).
@@ -1849,15 +1499,7 @@ func (*ConfirmSelect) ID() MethodID { return IDConfirmSelect }
 // AppendTo implements Method.
 func (m *ConfirmSelect) AppendTo(dst []byte) []byte {
 	dst = appendLong(dst, uint32(IDConfirmSelect))
-	dst = append(dst, bit(m.NoWait, 0))
-	return dst
-}
-
-func (m *ConfirmSelect) decode(r *amqp.Reader) {
-	{
-		bits := r.Octet()
-		m.NoWait = bits&(1<<0) != 0
-	}
+	return append(dst, bit(m.NoWait, 0))
 }
 
 // ConfirmSelectOk is confirm.select-ok (85.11).
@@ -1868,9 +1510,8 @@ type ConfirmSelectOk struct {
 func (*ConfirmSelectOk) ID() MethodID { return IDConfirmSelectOk }
 
 // AppendTo implements Method.
-func (*ConfirmSelectOk) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDConfirmSelectOk))
-	return dst
+func (m *ConfirmSelectOk) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDConfirmSelectOk))
 }
 
 // TxSelect is tx.select (90.10).
@@ -1881,9 +1522,8 @@ type TxSelect struct {
 func (*TxSelect) ID() MethodID { return IDTxSelect }
 
 // AppendTo implements Method.
-func (*TxSelect) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDTxSelect))
-	return dst
+func (m *TxSelect) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDTxSelect))
 }
 
 // TxSelectOk is tx.select-ok (90.11).
@@ -1894,9 +1534,8 @@ type TxSelectOk struct {
 func (*TxSelectOk) ID() MethodID { return IDTxSelectOk }
 
 // AppendTo implements Method.
-func (*TxSelectOk) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDTxSelectOk))
-	return dst
+func (m *TxSelectOk) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDTxSelectOk))
 }
 
 // TxCommit is tx.commit (90.20).
@@ -1907,9 +1546,8 @@ type TxCommit struct {
 func (*TxCommit) ID() MethodID { return IDTxCommit }
 
 // AppendTo implements Method.
-func (*TxCommit) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDTxCommit))
-	return dst
+func (m *TxCommit) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDTxCommit))
 }
 
 // TxCommitOk is tx.commit-ok (90.21).
@@ -1920,9 +1558,8 @@ type TxCommitOk struct {
 func (*TxCommitOk) ID() MethodID { return IDTxCommitOk }
 
 // AppendTo implements Method.
-func (*TxCommitOk) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDTxCommitOk))
-	return dst
+func (m *TxCommitOk) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDTxCommitOk))
 }
 
 // TxRollback is tx.rollback (90.30).
@@ -1933,9 +1570,8 @@ type TxRollback struct {
 func (*TxRollback) ID() MethodID { return IDTxRollback }
 
 // AppendTo implements Method.
-func (*TxRollback) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDTxRollback))
-	return dst
+func (m *TxRollback) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDTxRollback))
 }
 
 // TxRollbackOk is tx.rollback-ok (90.31).
@@ -1946,7 +1582,6 @@ type TxRollbackOk struct {
 func (*TxRollbackOk) ID() MethodID { return IDTxRollbackOk }
 
 // AppendTo implements Method.
-func (*TxRollbackOk) AppendTo(dst []byte) []byte {
-	dst = appendLong(dst, uint32(IDTxRollbackOk))
-	return dst
+func (m *TxRollbackOk) AppendTo(dst []byte) []byte {
+	return appendLong(dst, uint32(IDTxRollbackOk))
 }

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -81,12 +82,7 @@ func (e *DecodeError) Text() string {
 
 // printable reports whether Erlang prints the bytes as text.
 func printable(b []byte) bool {
-	for _, c := range b {
-		if escape(c) == 0 && (c < ' ' || c >= 0x7F && c < 0xA0) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(b, func(c byte) bool { return escape(c) == 0 && (c < ' ' || c >= 0x7F && c < 0xA0) })
 }
 
 // escape returns the letter after the backslash if a byte is written as an escape,
