@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -48,10 +49,7 @@ func (b *Broker) loadDefinitions(c *Config) error {
 		return err
 	}
 	loaded := loadedDefinitions(files)
-	logger := c.Logger
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
+	logger := cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if before, ok := b.engine.Catalog().Get(loaded.Key); ok && catalog.Value(before) == catalog.Value(loaded.Value) {
 		logger.Info("the definitions file has not changed since it was imported", "file", c.DefinitionsFile)
 		return nil

@@ -11,6 +11,7 @@
 package brokertest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -57,9 +58,7 @@ func (b *Broker) begin() {
 	b.t.Helper()
 	b.Clock = NewClock()
 	b.config.Clock = b.Clock
-	if b.config.ConsumerTimeout == 0 {
-		b.config.ConsumerTimeout = -1
-	}
+	b.config.ConsumerTimeout = cmp.Or(b.config.ConsumerTimeout, -1)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.start()

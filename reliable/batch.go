@@ -1,6 +1,7 @@
 package reliable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,9 +36,7 @@ func ConsumeBatch[T any](ctx context.Context, c *Client, from Queue, b Batch, ha
 	if err != nil {
 		return nil, err
 	}
-	if b.Wait == 0 {
-		b.Wait = 100 * time.Millisecond
-	}
+	b.Wait = cmp.Or(b.Wait, 100*time.Millisecond)
 	switch {
 	case handle == nil:
 		return nil, errors.New("reliable: ConsumeBatch needs a handler, not nil")

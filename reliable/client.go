@@ -11,6 +11,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/warrenmq/warren/internal/platform/clock"
 	"github.com/warrenmq/warren/reliable/internal/ending"
 	"github.com/warrenmq/warren/reliable/internal/link"
 	"github.com/warrenmq/warren/reliable/internal/sender"
@@ -146,9 +147,7 @@ func (c *Client) openAgain(ctx context.Context, role string) (*link.Link, error)
 			return l, err
 		}
 		c.config.Logger.Warn("cannot connect", "role", role, "error", err)
-		select {
-		case <-time.After(c.linkConfig(role).Pause(attempt)):
-		case <-ctx.Done():
+		if clock.Sleep(ctx, c.linkConfig(role).Pause(attempt)) != nil {
 			return nil, errors.Join(context.Cause(ctx), err)
 		}
 	}

@@ -1,6 +1,7 @@
 package reliable
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -56,9 +57,7 @@ const maxNamespace = 200
 type Clock = dedup.Clock
 
 func (c Config) withDefaults() (Config, error) {
-	if c.Name == "" {
-		c.Name = "reliable"
-	}
+	c.Name = cmp.Or(c.Name, "reliable")
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	} else {
@@ -70,9 +69,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Clock == nil {
 		c.Clock = clock.Machine{}
 	}
-	if c.Heartbeat == 0 {
-		c.Heartbeat = 10 * time.Second
-	}
+	c.Heartbeat = cmp.Or(c.Heartbeat, 10*time.Second)
 	switch {
 	case len(c.Namespace) > maxNamespace || strings.HasPrefix(c.Namespace, "amq."):
 		return c, fmt.Errorf("reliable: Config.Namespace has %d bytes: it may have up to %d, and cannot begin with \"amq.\"", len(c.Namespace), maxNamespace)

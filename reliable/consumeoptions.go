@@ -1,6 +1,7 @@
 package reliable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,9 +96,7 @@ func consumeConfigOf(options []ConsumeOption) (c consumeConfig, err error) {
 	for _, o := range options {
 		o(&c)
 	}
-	if c.prefetch == 0 {
-		c.prefetch = max(prefetchFactor*c.concurrency, minPrefetch)
-	}
+	c.prefetch = cmp.Or(c.prefetch, max(prefetchFactor*c.concurrency, minPrefetch))
 	c.delays = c.retry.Backoff != nil || c.retry.InProcess != 0
 	if c.retry, err = c.retry.withDefaults(); err != nil {
 		return c, err

@@ -2,6 +2,8 @@ package reliable
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/warrenmq/warren/reliable/internal/sender"
@@ -80,9 +82,5 @@ func (e *BatchError) Error() string {
 
 // Unwrap returns the errors of all messages.
 func (e *BatchError) Unwrap() []error {
-	errs := make([]error, 0, len(e.Errs))
-	for _, err := range e.Errs {
-		errs = append(errs, err)
-	}
-	return errs
+	return slices.Collect(maps.Values(e.Errs))
 }

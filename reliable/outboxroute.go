@@ -2,8 +2,6 @@ package reliable
 
 import (
 	"errors"
-	"fmt"
-	"reflect"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -42,17 +40,11 @@ func NewOutboxRoute[T any](to Route, codec Codec, options ...PublisherOption) (*
 	if codec == nil {
 		codec = JSON{}
 	}
-	r := &OutboxRoute[T]{route: to, codec: codec, kind: reflect.TypeFor[T]().Name()}
-	if config.kind != nil {
-		r.kind = *config.kind
+	kind, key, err := describe[T](config, "route")
+	if err != nil {
+		return nil, err
 	}
-	if config.key != nil {
-		key, ok := config.key.(func(T) string)
-		if !ok {
-			return nil, fmt.Errorf("reliable: KeyFunc has a %T, a route of %v needs a func(%v) string", config.key, reflect.TypeFor[T](), reflect.TypeFor[T]())
-		}
-		r.key = key
-	}
+	r := &OutboxRoute[T]{route: to, codec: codec, kind: kind, key: key}
 	return r, to.validate(topology.Auto, topology.Server{})
 }
 

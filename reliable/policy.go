@@ -1,6 +1,7 @@
 package reliable
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -51,9 +52,7 @@ const (
 )
 
 func (p RetryPolicy) withDefaults() (RetryPolicy, error) {
-	if p.MaxAttempts == 0 {
-		p.MaxAttempts = defaultAttempts
-	}
+	p.MaxAttempts = cmp.Or(p.MaxAttempts, defaultAttempts)
 	if p.Backoff == nil {
 		p.Backoff = standardBackoff()
 	}

@@ -1,6 +1,7 @@
 package reliable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,6 +48,16 @@ type publisherConfig struct {
 	key    any // func(T) string
 }
 
+// describe returns the type of messages of T, and the function for their keys, which may be nil.
+func describe[T any](c publisherConfig, user string) (kind string, key func(T) string, err error) {
+	t := reflect.TypeFor[T]()
+	key, ok := c.key.(func(T) string)
+	if !ok && c.key != nil {
+		return "", nil, fmt.Errorf("reliable: KeyFunc has a %T, a %s of %v needs a func(%v) string", c.key, user, t, t)
+	}
+	return *cmp.Or(c.kind, new(t.Name())), key, nil
+}
+
 // PublisherOption configures a Publisher. It applies to all of its messages.
 type PublisherOption func(*publisherConfig)
 
@@ -69,17 +80,11 @@ func NewPublisher[T any](ctx context.Context, c *Client, to Route, options ...Pu
 	for _, o := range options {
 		o(&config)
 	}
-	p := &Publisher[T]{client: c, route: to, network: ending.NewGate(), kind: reflect.TypeFor[T]().Name()}
-	if config.kind != nil {
-		p.kind = *config.kind
+	kind, key, err := describe[T](config, "publisher")
+	if err != nil {
+		return nil, err
 	}
-	if config.key != nil {
-		key, ok := config.key.(func(T) string)
-		if !ok {
-			return nil, fmt.Errorf("reliable: KeyFunc has a %T, a publisher of %v needs a func(%v) string", config.key, reflect.TypeFor[T](), reflect.TypeFor[T]())
-		}
-		p.key = key
-	}
+	p := &Publisher[T]{client: c, route: to, network: ending.NewGate(), kind: kind, key: key}
 	if config.window < 1 || config.window > maxWindow {
 		return nil, fmt.Errorf("reliable: Window is %d, it has to be 1 to %d", config.window, maxWindow)
 	}
@@ -89,7 +94,6 @@ func NewPublisher[T any](ctx context.Context, c *Client, to Route, options ...Pu
 	if err := c.declarer.declare(ctx, c.publish, to.topology(c)); err != nil {
 		return nil, err
 	}
-	var err error
 	p.sender, err = c.newSender(config.window)
 	return p, err
 }

@@ -71,9 +71,7 @@ const redriveWindow = 100
 
 func (r *Report) failed(id string, err error) {
 	r.Failed++
-	if id == "" {
-		id = "without an id"
-	}
+	id = cmp.Or(id, "without an id")
 	if len(r.Errors) < maxReportErrors {
 		r.Errors = append(r.Errors, fmt.Errorf("dead letter %s: %w", id, err))
 	}

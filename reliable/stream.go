@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -44,9 +45,7 @@ func (s *Stream) topology() (t topology.Topology) {
 		return t
 	}
 	args := amqp.Table{}
-	for name, value := range s.Arguments {
-		args[name] = value
-	}
+	maps.Copy(args, s.Arguments)
 	args["x-queue-type"] = "stream"
 	t.Queues = append(t.Queues, topology.QueueSpec{Name: s.Name, Durable: true, Arguments: args})
 	for _, b := range s.Bind {

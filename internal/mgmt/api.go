@@ -1,6 +1,7 @@
 package mgmt
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"log/slog"
@@ -181,9 +182,7 @@ type request struct {
 
 // New returns the handler of all paths below /api and of /metrics.
 func New(c Config) *API {
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.LogTail == nil {
 		c.LogTail = &logtail.Tail{}
 	}

@@ -146,10 +146,7 @@ func kindText(k exchange.DestKind) string {
 func propertiesKey(b *topology.Binding) string {
 	key := strings.ReplaceAll(url.QueryEscape(b.Key), "~", "%7E")
 	if len(b.Args) == 0 {
-		if key == "" {
-			return "~"
-		}
-		return key
+		return cmp.Or(key, "~")
 	}
 	sum := sha256.Sum256(amqp.AppendTable(nil, b.Args))
 	return key + "~" + base64.RawURLEncoding.EncodeToString(sum[:4])

@@ -147,21 +147,10 @@ func plainTable(t amqp.Table) rows.Table {
 	}
 	out := make(rows.Table, len(t))
 	for _, f := range t {
+		if n, ok := amqp.Int(f.Value); ok {
+			out[f.Key] = float64(n)
+		}
 		switch v := f.Value.(type) {
-		case int8:
-			out[f.Key] = float64(v)
-		case uint8:
-			out[f.Key] = float64(v)
-		case int16:
-			out[f.Key] = float64(v)
-		case uint16:
-			out[f.Key] = float64(v)
-		case int32:
-			out[f.Key] = float64(v)
-		case uint32:
-			out[f.Key] = float64(v)
-		case int64:
-			out[f.Key] = float64(v)
 		case float32:
 			out[f.Key] = float64(v)
 		case float64, string, bool:

@@ -1,6 +1,8 @@
 package mgmt
 
 import (
+	"slices"
+
 	"github.com/warrenmq/warren/internal/core/status"
 )
 
@@ -36,12 +38,7 @@ func messageStats(c *status.Counts, r *status.Rates, publishing []status.Kind) o
 }
 
 func anyOf(c *status.Counts, kinds []status.Kind) bool {
-	for _, k := range kinds {
-		if c[k] > 0 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(kinds, func(k status.Kind) bool { return c[k] > 0 })
 }
 
 func appendKinds(o object, c *status.Counts, r *status.Rates, kinds []status.Kind) object {

@@ -1,6 +1,7 @@
 package dedup
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"hash/maphash"
@@ -42,9 +43,7 @@ var _ Store = (*Memory)(nil)
 // NewMemory returns an empty store with room for about entries records, and at least 128. 0 means
 // DefaultMemoryEntries. now is the store's clock; nil means time.Now.
 func NewMemory(entries int, now func() time.Time) *Memory {
-	if entries == 0 {
-		entries = DefaultMemoryEntries
-	}
+	entries = cmp.Or(entries, DefaultMemoryEntries)
 	if now == nil {
 		now = time.Now
 	}

@@ -23,6 +23,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -208,9 +210,5 @@ func (c carrier) Set(name, value string) { c[name] = value }
 
 // Keys implements propagation.TextMapCarrier.
 func (c carrier) Keys() []string {
-	names := make([]string, 0, len(c))
-	for name := range c {
-		names = append(names, name)
-	}
-	return names
+	return slices.Collect(maps.Keys(c))
 }

@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,9 +104,7 @@ type Relay struct {
 
 // NewRelay returns a relay. It does nothing until you call [Relay.Run].
 func NewRelay(source Source, p Publisher, o RelayOptions) (*Relay, error) {
-	if o.Batch == 0 {
-		o.Batch = 100
-	}
+	o.Batch = cmp.Or(o.Batch, 100)
 	for _, d := range []struct {
 		value    *time.Duration
 		standard time.Duration
@@ -122,9 +121,7 @@ func NewRelay(source Source, p Publisher, o RelayOptions) (*Relay, error) {
 	case o.MinBackoff < time.Millisecond || o.MaxBackoff < o.MinBackoff || o.MaxBackoff > maxBackoff:
 		return nil, fmt.Errorf("a backoff from %v to %v: at least 1 ms, at most %v, and not falling", o.MinBackoff, o.MaxBackoff, maxBackoff)
 	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.Now == nil {
 		o.Now = time.Now
 	}

@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"database/sql"
@@ -72,18 +73,14 @@ func Open(ctx context.Context, db *sql.DB, d dialect.Dialect, o Options) (*Outbo
 // New returns the outbox in a table. The table must exist, or be created with [Outbox.CreateTable].
 // The caller closes the database.
 func New(db *sql.DB, d dialect.Dialect, o Options) (*Outbox, error) {
-	if o.Table == "" {
-		o.Table = "warren_outbox"
-	}
+	o.Table = cmp.Or(o.Table, "warren_outbox")
 	if err := dialect.Check(d, o.Table); err != nil {
 		return nil, err
 	}
 	if o.Notify && d != dialect.Postgres {
 		return nil, fmt.Errorf("%v has no NOTIFY: relays in this process are woken without it, and those in other processes poll", d)
 	}
-	if o.BatchTimeout == 0 {
-		o.BatchTimeout = defaultBatchTimeout
-	}
+	o.BatchTimeout = cmp.Or(o.BatchTimeout, defaultBatchTimeout)
 	if o.BatchTimeout < 10*time.Millisecond || o.BatchTimeout > time.Hour {
 		return nil, fmt.Errorf("a batch timeout of %v: from 10 ms to 1 h", o.BatchTimeout)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ const maxShownBytes = 400
 func Expect[T any](t testing.TB, got []Message, want ...T) bool {
 	t.Helper()
 	have, expected := bodies[T](got), texts(want)
-	if equal(have, expected) {
+	if slices.Equal(have, expected) {
 		return true
 	}
 	t.Errorf("published messages (- expected, + published):\n%s", difference(expected, have))
@@ -33,8 +34,8 @@ func Expect[T any](t testing.TB, got []Message, want ...T) bool {
 func ExpectInAnyOrder[T any](t testing.TB, got []Message, want ...T) bool {
 	t.Helper()
 	have, expected := bodies[T](got), texts(want)
-	have, expected = sorted(have), sorted(expected)
-	if equal(have, expected) {
+	have, expected = slices.Sorted(slices.Values(have)), slices.Sorted(slices.Values(expected))
+	if slices.Equal(have, expected) {
 		return true
 	}
 	t.Errorf("published messages, in any order (- expected, + published):\n%s", difference(expected, have))

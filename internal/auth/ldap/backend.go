@@ -99,9 +99,7 @@ func New(c Config) (*Backend, error) {
 	c.Timeout, c.GroupBase = cmp.Or(c.Timeout, DefaultTimeout), cmp.Or(c.GroupBase, c.LookupBase)
 	c.IdleTimeout, c.MaxConnections = cmp.Or(c.IdleTimeout, DefaultIdleTimeout), cmp.Or(c.MaxConnections, DefaultMaxConnections)
 	c.UserDNPattern = cmp.Or(c.UserDNPattern, "${username}")
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Now == nil {
 		c.Now = time.Now
 	}

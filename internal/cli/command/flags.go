@@ -13,6 +13,13 @@ import (
 	"github.com/warrenmq/warren/internal/platform/nearest"
 )
 
+// NewGroup completes cmd as a command that only contains others.
+func NewGroup(cmd *cobra.Command, members ...*cobra.Command) *cobra.Command {
+	cmd.Args, cmd.RunE = cobra.ArbitraryArgs, Group
+	cmd.AddCommand(members...)
+	return cmd
+}
+
 // Group is the body of a command that only contains other commands. Without arguments it
 // prints its help, otherwise it says what is wrong.
 func Group(cmd *cobra.Command, args []string) error {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -102,8 +103,6 @@ func authSettings() []Setting {
 // default.
 func (c *Config) authHTTP() broker.AuthHTTP {
 	h := c.AuthHTTP
-	if h.CacheTTL == 0 {
-		h.CacheTTL = -1
-	}
+	h.CacheTTL = cmp.Or(h.CacheTTL, -1)
 	return h
 }

@@ -4,6 +4,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -62,12 +63,7 @@ func cgroupMounts(mountinfo string) (mounts []cgroupMount) {
 
 // hasController reports whether a word is in a list that is separated by commas.
 func hasController(list, name string) bool {
-	for word := range strings.SplitSeq(list, ",") {
-		if word == name {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(strings.Split(list, ","), name)
 }
 
 // limit returns the lowest limit between the process's group and the mounted root. groups

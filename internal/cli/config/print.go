@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -35,10 +36,7 @@ func (c *Config) Print(w io.Writer) error {
 			section = table
 			fmt.Fprintf(&b, "\n[%s]\n", table)
 		}
-		from := c.origin[s.Key]
-		if from == "" {
-			from = "default"
-		}
+		from := cmp.Or(c.origin[s.Key], "default")
 		fmt.Fprintf(&b, "%-44s # %s\n", key+" = "+tomlValue(value), from)
 	}
 	for _, u := range c.Users {

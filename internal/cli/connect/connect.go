@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -94,9 +95,7 @@ func (t *Target) Address(cmd *cobra.Command) (raw string, uri amqp.URI, err erro
 	if raw == "" {
 		raw, place = os.Getenv(URLEnv), "$"+URLEnv
 	}
-	if raw == "" {
-		raw = DefaultURL
-	}
+	raw = cmp.Or(raw, DefaultURL)
 	raw = withPassword(raw)
 	uri, err = amqp.ParseURI(raw)
 	if err != nil {

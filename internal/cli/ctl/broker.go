@@ -79,16 +79,10 @@ func brokerVerbs() []Verb {
 			return path("deprecated-features")
 		}, nil),
 		{Name: "forget_cluster_node", Args: "NODE", Short: "Remove a node from the cluster", Differs: "NODE is a name in the list of nodes, such as `a`, and the node can be running", flags: []flag{{name: "offline", isSwitch: true, usage: "without effect"}}, run: func(c *call) error {
-			if err := c.delete(path("cluster", c.arg(0)), nil); err != nil {
-				return err
-			}
-			return c.say("node %s does not belong to the cluster any more", c.arg(0))
+			return c.done(c.delete(path("cluster", c.arg(0)), nil), "node %s does not belong to the cluster any more", c.arg(0))
 		}},
 		{Name: "set_cluster_name", Args: "NAME", Short: "Set the name of the cluster, which clients can see", run: func(c *call) error {
-			if err := c.put(path("cluster-name"), object{"name": c.arg(0)}); err != nil {
-				return err
-			}
-			return c.say("the name of the cluster is now %s", c.arg(0))
+			return c.done(c.put(path("cluster-name"), object{"name": c.arg(0)}), "the name of the cluster is now %s", c.arg(0))
 		}},
 	}
 	return append(slices.Concat(all, appVerbs(), runtimeVerbs(), countVerbs()), eventsVerb())

@@ -55,6 +55,23 @@ func (c *call) say(format string, args ...any) error {
 	return err
 }
 
+// done says what was done, unless that has failed.
+func (c *call) done(failed error, format string, args ...any) error {
+	if failed != nil {
+		return failed
+	}
+	return c.say(format, args...)
+}
+
+// printList prints the list at a path of the API.
+func (c *call) printList(l *list, path string) error {
+	all, err := c.api.Objects(c.ctx(), path)
+	if err != nil {
+		return err
+	}
+	return c.printAll(l, all)
+}
+
 func (c *call) usage(format string, args ...any) error {
 	return command.Usagef(c.cmd, format, args...)
 }

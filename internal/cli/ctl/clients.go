@@ -23,17 +23,12 @@ func clientVerbs() []Verb {
 		channelColumns().verb("list_channels", "List channels", byName, everywhereOf("channels"), nil),
 		consumerColumns().verb("list_consumers", "List consumers", byName, inVHost("consumers"), nil),
 		{Name: "close_connection", Args: "CONNECTION REASON", Short: "Close a connection, and tell the client why", Differs: byName, run: func(c *call) error {
-			if err := c.closeConnection(c.arg(0), c.arg(1)); err != nil {
-				return missing(err, "there is no connection %q: see warren ctl list_connections name", c.arg(0))
-			}
-			return c.say("connection %s closed", c.arg(0))
+			err := c.closeConnection(c.arg(0), c.arg(1))
+			return c.done(missing(err, "there is no connection %q: see warren ctl list_connections name", c.arg(0)), "connection %s closed", c.arg(0))
 		}},
 		{Name: "close_all_connections", Args: "REASON", Short: "Close the connections to a virtual host, or all connections", flags: []flag{everywhere, atMost, pause}, run: closeAllConnections},
 		{Name: "close_all_user_connections", Args: "USER REASON", Short: "Close the connections of a user", run: func(c *call) error {
-			if err := c.closeAll(path("connections", "username", c.arg(0)), c.arg(1)); err != nil {
-				return err
-			}
-			return c.say("connections of user %s closed", c.arg(0))
+			return c.done(c.closeAll(path("connections", "username", c.arg(0)), c.arg(1)), "connections of user %s closed", c.arg(0))
 		}},
 	}
 }

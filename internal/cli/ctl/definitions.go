@@ -67,8 +67,6 @@ func importDefinitions(c *call) error {
 	if vhost := c.definitionsOf(); vhost != "" {
 		at = path("definitions", vhost)
 	}
-	if err := c.api.Send(c.ctx(), mgmtclient.Request{Method: http.MethodPost, Path: at, Body: json.RawMessage(text)}, nil); err != nil {
-		return c.noVHost(err)
-	}
-	return c.say("definitions imported")
+	err = c.api.Send(c.ctx(), mgmtclient.Request{Method: http.MethodPost, Path: at, Body: json.RawMessage(text)}, nil)
+	return c.done(c.noVHost(err), "definitions imported")
 }

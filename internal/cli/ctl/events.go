@@ -95,16 +95,10 @@ func countVerbs() []Verb {
 			if c.is(everywhere.name) {
 				return c.delete(path("reset"), nil)
 			}
-			if err := reset(c, "reset"); err != nil {
-				return err
-			}
-			return c.say("the recorded metrics are deleted")
+			return c.done(reset(c, "reset"), "the recorded metrics are deleted")
 		}},
 		{Name: "reset_node_auth_attempt_metrics", Short: "Begin to count logins anew", run: func(c *call) error {
-			if err := reset(c, "auth", "attempts"); err != nil {
-				return err
-			}
-			return c.say("the counters of logins are 0")
+			return c.done(reset(c, "auth", "attempts"), "the counters of logins are 0")
 		}},
 	}
 }
@@ -115,15 +109,7 @@ func loginStats(c *call) error {
 		return err
 	}
 	if c.is("by-source") {
-		all, err := c.api.Objects(c.ctx(), path("auth", "attempts", node.Text("name"), "source"))
-		if err != nil {
-			return err
-		}
-		return c.printAll(&list{columns: "remote_address username protocol auth_attempts auth_attempts_failed auth_attempts_succeeded"}, all)
+		return c.printList(&list{columns: "remote_address username protocol auth_attempts auth_attempts_failed auth_attempts_succeeded"}, path("auth", "attempts", node.Text("name"), "source"))
 	}
-	all, err := c.api.Objects(c.ctx(), path("auth", "attempts", node.Text("name")))
-	if err != nil {
-		return err
-	}
-	return c.printAll(&list{columns: "protocol auth_attempts auth_attempts_failed auth_attempts_succeeded"}, all)
+	return c.printList(&list{columns: "protocol auth_attempts auth_attempts_failed auth_attempts_succeeded"}, path("auth", "attempts", node.Text("name")))
 }

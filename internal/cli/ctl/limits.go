@@ -14,11 +14,7 @@ import (
 // empty, it prints a list of all.
 func (c *call) printLimits(kind, owner, name string, explain func(error) error) error {
 	if name == "" {
-		all, err := c.api.Objects(c.ctx(), path(kind))
-		if err != nil {
-			return err
-		}
-		return c.printAll(&list{columns: owner + " limits=value"}, all)
+		return c.printList(&list{columns: owner + " limits=value"}, path(kind))
 	}
 	limits, err := c.limits(kind, name)
 	if err != nil {

@@ -23,39 +23,26 @@ func parameterVerbs() []Verb {
 				return err
 			}
 			body := object{"component": c.arg(0), "vhost": c.vhost, "name": c.arg(1), "value": value}
-			if err := c.put(path("parameters", c.arg(0), c.vhost, c.arg(1)), body); err != nil {
-				return c.noVHost(err)
-			}
-			return c.say("parameter %s of %s set", c.arg(1), c.arg(0))
+			err = c.put(path("parameters", c.arg(0), c.vhost, c.arg(1)), body)
+			return c.done(c.noVHost(err), "parameter %s of %s set", c.arg(1), c.arg(0))
 		}},
 		{Name: "clear_parameter", Args: "COMPONENT NAME", Short: "Remove a runtime parameter", run: func(c *call) error {
-			if err := c.delete(path("parameters", c.arg(0), c.vhost, c.arg(1)), nil); err != nil {
-				return missing(err, "%s has no parameter %q in virtual host %q", c.arg(0), c.arg(1), c.vhost)
-			}
-			return c.say("parameter %s of %s removed", c.arg(1), c.arg(0))
+			err := c.delete(path("parameters", c.arg(0), c.vhost, c.arg(1)), nil)
+			return c.done(missing(err, "%s has no parameter %q in virtual host %q", c.arg(0), c.arg(1), c.vhost), "parameter %s of %s removed", c.arg(1), c.arg(0))
 		}},
 		{Name: "list_global_parameters", Short: "List parameters that belong to no virtual host", run: func(c *call) error {
-			all, err := c.api.Objects(c.ctx(), path("global-parameters"))
-			if err != nil {
-				return err
-			}
-			return c.printAll(global, all)
+			return c.printList(global, path("global-parameters"))
 		}},
 		{Name: "set_global_parameter", Args: "NAME VALUE", Short: "Set a global parameter to a JSON value", run: func(c *call) error {
 			value, err := c.jsonArgument(1)
 			if err != nil {
 				return err
 			}
-			if err := c.put(path("global-parameters", c.arg(0)), object{"name": c.arg(0), "value": value}); err != nil {
-				return err
-			}
-			return c.say("global parameter %s set", c.arg(0))
+			return c.done(c.put(path("global-parameters", c.arg(0)), object{"name": c.arg(0), "value": value}), "global parameter %s set", c.arg(0))
 		}},
 		{Name: "clear_global_parameter", Args: "NAME", Short: "Remove a global parameter", run: func(c *call) error {
-			if err := c.delete(path("global-parameters", c.arg(0)), nil); err != nil {
-				return missing(err, "there is no global parameter %q", c.arg(0))
-			}
-			return c.say("global parameter %s removed", c.arg(0))
+			err := c.delete(path("global-parameters", c.arg(0)), nil)
+			return c.done(missing(err, "there is no global parameter %q", c.arg(0)), "global parameter %s removed", c.arg(0))
 		}},
 	}
 }

@@ -12,24 +12,13 @@ func permissionVerbs() []Verb {
 	ownRights, ownTopicRights := &list{columns: "vhost configure write read"}, &list{columns: "vhost exchange write read"}
 	return []Verb{
 		{Name: "list_permissions", Short: "List the permissions in a virtual host", run: func(c *call) error {
-			all, err := c.api.Objects(c.ctx(), path("vhosts", c.vhost, "permissions"))
-			if err != nil {
-				return c.noVHost(err)
-			}
-			return c.printAll(rights, all)
+			return c.noVHost(c.printList(rights, path("vhosts", c.vhost, "permissions")))
 		}},
 		{Name: "list_user_permissions", Args: "USER", Short: "List a user's permissions in all virtual hosts", run: func(c *call) error {
-			all, err := c.api.Objects(c.ctx(), path("users", c.arg(0), "permissions"))
-			if err != nil {
-				return c.noUser(err)
-			}
-			return c.printAll(ownRights, all)
+			return c.noUser(c.printList(ownRights, path("users", c.arg(0), "permissions")))
 		}},
 		{Name: "set_permissions", Args: "USER CONFIGURE WRITE READ", Short: "Set which names a user may configure, write and read, as regular expressions", run: func(c *call) error {
-			if err := c.setPermissions(c.vhost); err != nil {
-				return err
-			}
-			return c.say("permissions of user %s in virtual host %s set", c.arg(0), c.vhost)
+			return c.done(c.setPermissions(c.vhost), "permissions of user %s in virtual host %s set", c.arg(0), c.vhost)
 		}},
 		{Name: "set_permissions_globally", Args: "USER CONFIGURE WRITE READ", Short: "Set a user's permissions in all existing virtual hosts", run: func(c *call) error {
 			vhosts, err := c.everyVHost()
@@ -50,25 +39,15 @@ func permissionVerbs() []Verb {
 			return c.say("user %s has no permissions in virtual host %s", c.arg(0), c.vhost)
 		}},
 		{Name: "list_topic_permissions", Short: "List for which routing keys users may publish and bind, by topic exchange", run: func(c *call) error {
-			all, err := c.api.Objects(c.ctx(), path("vhosts", c.vhost, "topic-permissions"))
-			if err != nil {
-				return c.noVHost(err)
-			}
-			return c.printAll(topicRights, all)
+			return c.noVHost(c.printList(topicRights, path("vhosts", c.vhost, "topic-permissions")))
 		}},
 		{Name: "list_user_topic_permissions", Args: "USER", Short: "List the topic permissions of a user in all virtual hosts", run: func(c *call) error {
-			all, err := c.api.Objects(c.ctx(), path("users", c.arg(0), "topic-permissions"))
-			if err != nil {
-				return c.noUser(err)
-			}
-			return c.printAll(ownTopicRights, all)
+			return c.noUser(c.printList(ownTopicRights, path("users", c.arg(0), "topic-permissions")))
 		}},
 		{Name: "set_topic_permissions", Args: "USER EXCHANGE WRITE READ", Short: "Limit the routing keys with which a user may publish and bind at a topic exchange", run: func(c *call) error {
 			body := object{"exchange": c.arg(1), "write": c.arg(2), "read": c.arg(3)}
-			if err := c.put(path("topic-permissions", c.vhost, c.arg(0)), body); err != nil {
-				return c.noUserOrVHost(err, c.vhost)
-			}
-			return c.say("topic permissions of user %s at exchange %s set", c.arg(0), c.arg(1))
+			err := c.put(path("topic-permissions", c.vhost, c.arg(0)), body)
+			return c.done(c.noUserOrVHost(err, c.vhost), "topic permissions of user %s at exchange %s set", c.arg(0), c.arg(1))
 		}},
 		{Name: "clear_topic_permissions", Args: "USER [EXCHANGE]", Short: "Remove the topic permissions of a user, for one topic exchange or for all", run: func(c *call) error {
 			if err := c.delete(path(append([]string{"topic-permissions", c.vhost}, c.args...)...), nil); err != nil && status(err) != http.StatusNotFound {

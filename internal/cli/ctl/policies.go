@@ -17,11 +17,7 @@ func policyVerbs() []Verb {
 	}
 	listed := func(kind string) func(*call) error {
 		return func(c *call) error {
-			all, err := c.api.Objects(c.ctx(), path(kind, c.vhost))
-			if err != nil {
-				return c.noVHost(err)
-			}
-			return c.printAll(policies, all)
+			return c.noVHost(c.printList(policies, path(kind, c.vhost)))
 		}
 	}
 	set := func(kind, what string) func(*call) error {
@@ -38,10 +34,8 @@ func policyVerbs() []Verb {
 			if c.is("dry-run") {
 				return c.noVHost(c.previewPolicy(http.MethodPut, path(kind, c.vhost, c.arg(0)), body))
 			}
-			if err := c.put(path(kind, c.vhost, c.arg(0)), body); err != nil {
-				return c.noVHost(err)
-			}
-			return c.say("%s %s in virtual host %s set", what, c.arg(0), c.vhost)
+			err = c.put(path(kind, c.vhost, c.arg(0)), body)
+			return c.done(c.noVHost(err), "%s %s in virtual host %s set", what, c.arg(0), c.vhost)
 		}
 	}
 	clear := func(kind, what string) func(*call) error {
@@ -50,10 +44,8 @@ func policyVerbs() []Verb {
 				err := c.previewPolicy(http.MethodDelete, path(kind, c.vhost, c.arg(0)), nil)
 				return missing(err, "there is no %s %q in virtual host %q", what, c.arg(0), c.vhost)
 			}
-			if err := c.delete(path(kind, c.vhost, c.arg(0)), nil); err != nil {
-				return missing(err, "there is no %s %q in virtual host %q", what, c.arg(0), c.vhost)
-			}
-			return c.say("%s %s in virtual host %s removed", what, c.arg(0), c.vhost)
+			err := c.delete(path(kind, c.vhost, c.arg(0)), nil)
+			return c.done(missing(err, "there is no %s %q in virtual host %q", what, c.arg(0), c.vhost), "%s %s in virtual host %s removed", what, c.arg(0), c.vhost)
 		}
 	}
 	const user, operator = "policy", "operator policy"

@@ -19,10 +19,7 @@ func replicaVerbs() []Verb {
 	membership := flag{name: "membership", initial: "voter", usage: "promotable or voter"}
 	everywhere := flag{name: "across-all-vhosts", isSwitch: true, usage: "in all virtual hosts"}
 	rebalance := func(c *call) error {
-		if err := c.api.Send(c.ctx(), mgmtclient.Request{Method: http.MethodPost, Path: path("rebalance", "queues")}, nil); err != nil {
-			return err
-		}
-		return c.say("the leaders of queues are being distributed over the nodes")
+		return c.done(c.api.Send(c.ctx(), mgmtclient.Request{Method: http.MethodPost, Path: path("rebalance", "queues")}, nil), "the leaders of queues are being distributed over the nodes")
 	}
 	return []Verb{
 		{Name: "quorum_status", Args: "QUEUE", Short: "Show the replicas of a quorum queue", run: quorumStatus},
@@ -87,10 +84,8 @@ func (c *call) changeReplica(method, what string, body object) error {
 
 func (c *call) changeReplicas(method, what string, body any) error {
 	at := path("queues", "quorum", "replicas", "on", c.arg(0), what)
-	if err := c.api.Send(c.ctx(), mgmtclient.Request{Method: method, Path: at, Body: body}, nil); err != nil {
-		return missing(err, "there is no node %q: see warren ctl cluster_status", c.arg(0))
-	}
-	return c.say("the replicas on node %s are as they should be", c.arg(0))
+	err := c.api.Send(c.ctx(), mgmtclient.Request{Method: method, Path: at, Body: body}, nil)
+	return c.done(missing(err, "there is no node %q: see warren ctl cluster_status", c.arg(0)), "the replicas on node %s are as they should be", c.arg(0))
 }
 
 func awaitNodes(c *call) error {

@@ -7,23 +7,15 @@ func shovelVerbs() []Verb {
 	one := func(c *call) string { return path("shovels", "vhost", c.vhost, c.arg(0)) }
 	return []Verb{
 		{Name: "shovel_status", Short: "Show all shovels and what they are doing", run: func(c *call) error {
-			all, err := c.api.Objects(c.ctx(), path("shovels"))
-			if err != nil {
-				return err
-			}
-			return c.printAll(status, all)
+			return c.printList(status, path("shovels"))
 		}},
 		{Name: "restart_shovel", Args: "NAME", Short: "Let a shovel connect again", run: func(c *call) error {
-			if err := c.delete(one(c)+"/restart", nil); err != nil {
-				return missing(err, "there is no shovel %q in virtual host %q", c.arg(0), c.vhost)
-			}
-			return c.say("shovel %s restarted", c.arg(0))
+			err := c.delete(one(c)+"/restart", nil)
+			return c.done(missing(err, "there is no shovel %q in virtual host %q", c.arg(0), c.vhost), "shovel %s restarted", c.arg(0))
 		}},
 		{Name: "delete_shovel", Args: "NAME", Short: "Delete a shovel", run: func(c *call) error {
-			if err := c.delete(one(c), nil); err != nil {
-				return missing(err, "there is no shovel %q in virtual host %q", c.arg(0), c.vhost)
-			}
-			return c.say("shovel %s deleted", c.arg(0))
+			err := c.delete(one(c), nil)
+			return c.done(missing(err, "there is no shovel %q in virtual host %q", c.arg(0), c.vhost), "shovel %s deleted", c.arg(0))
 		}},
 	}
 }

@@ -19,18 +19,12 @@ func userVerbs() []Verb {
 	hashed := flag{name: "pre-hashed-password", isSwitch: true, usage: "PASSWORD is a salted hash, as hash_password prints it"}
 	return []Verb{
 		{Name: "list_users", Short: "List users with their tags", run: func(c *call) error {
-			all, err := c.api.Objects(c.ctx(), path("users"))
-			if err != nil {
-				return err
-			}
-			return c.printAll(&list{columns: "user=name tags"}, all)
+			return c.printList(&list{columns: "user=name tags"}, path("users"))
 		}},
 		{Name: "add_user", Args: "USER [PASSWORD]", Short: "Add a user without permissions; the password can come from standard input", flags: []flag{hashed}, run: addUser},
 		{Name: "delete_user", Args: "USER", Short: "Delete a user", Differs: "it fails if there is no such user", run: func(c *call) error {
-			if err := c.delete(path("users", c.arg(0)), nil); err != nil {
-				return c.noUser(err)
-			}
-			return c.say("user %s deleted", c.arg(0))
+			err := c.delete(path("users", c.arg(0)), nil)
+			return c.done(c.noUser(err), "user %s deleted", c.arg(0))
 		}},
 		{Name: "change_password", Args: "USER [PASSWORD]", Short: "Change a password, which can come from standard input", flags: []flag{hashed}, run: func(c *call) error {
 			password, err := c.password(1)
@@ -123,10 +117,7 @@ func addUser(c *call) error {
 	}
 	user := object{"tags": []string{}}
 	setPassword(user, password, c.is("pre-hashed-password"))
-	if err := c.put(at, user); err != nil {
-		return err
-	}
-	return c.say("user %s added, without permissions: see warren ctl set_permissions --help", c.arg(0))
+	return c.done(c.put(at, user), "user %s added, without permissions: see warren ctl set_permissions --help", c.arg(0))
 }
 
 // changeUser reads a user, changes it and sends it back, because the API can only replace
@@ -139,10 +130,7 @@ func (c *call) changeUser(change func(object), done string) error {
 	}
 	same := object{"tags": user["tags"], "password_hash": user["password_hash"], "hashing_algorithm": user["hashing_algorithm"]}
 	change(same)
-	if err := c.put(at, same); err != nil {
-		return err
-	}
-	return c.say(done, c.arg(0))
+	return c.done(c.put(at, same), done, c.arg(0))
 }
 
 func authenticateUser(c *call) error {

@@ -27,10 +27,8 @@ func vhostVerbs() []Verb {
 	}
 	trace := func(on bool, done string) func(*call) error {
 		return func(c *call) error {
-			if err := c.changeVHost(c.vhost, func(v object) { v["tracing"] = on }); err != nil {
-				return c.noVHost(err)
-			}
-			return c.say(done, c.vhost)
+			err := c.changeVHost(c.vhost, func(v object) { v["tracing"] = on })
+			return c.done(c.noVHost(err), done, c.vhost)
 		}
 	}
 	return []Verb{

@@ -1,6 +1,7 @@
 package definitions
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -88,10 +89,7 @@ func (k *check) report(cmd *cobra.Command, args []string) (report *definitions.R
 	}
 	report, err = try(f, "")
 	if errors.Is(err, definitions.ErrOneVHost) {
-		vhost := f.VHost
-		if vhost == "" {
-			vhost = "/"
-		}
+		vhost := cmp.Or(f.VHost, "/")
 		report, err = try(f, vhost)
 	}
 	var no *definitions.RefusedError

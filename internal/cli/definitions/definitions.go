@@ -19,18 +19,14 @@ import (
 
 // Command is "warren definitions" with the subcommands export, import and check.
 func Command() *cobra.Command {
-	cmd := &cobra.Command{
+	return command.NewGroup(&cobra.Command{
 		Use:   "definitions (export | import | check) [FILE]",
 		Short: "Export, import or check users, policies, queues and everything else that is defined",
 		Long: `Definitions are everything that is configured or declared on a broker: virtual hosts,
 users with their permissions and limits, policies, parameters, queues, exchanges and
 bindings, but no messages. The file has RabbitMQ's format, so each broker can import
 what the other one exports.`,
-		Args: cobra.ArbitraryArgs,
-		RunE: command.Group,
-	}
-	cmd.AddCommand(exportCommand(), importCommand(), checkCommand())
-	return cmd
+	}, exportCommand(), importCommand(), checkCommand())
 }
 
 // maxFileBytes limits the size of a file. The management API has the same limit.

@@ -18,7 +18,7 @@ import (
 
 // Command is "warren dlq" with all commands under it.
 func Command() *cobra.Command {
-	cmd := &cobra.Command{
+	return command.NewGroup(&cobra.Command{
 		Use:   "dlq (ls | show | redrive | purge | export | import)",
 		Short: "List dead letters, send them back, remove or move them",
 		Long: `Dlq works on dead-letter queues: those of package reliable, which record why each
@@ -29,11 +29,7 @@ them and put them back. Meanwhile no consumer gets these messages, and afterward
 are marked redelivered. RabbitMQ before 4.3 counts each read against the queue's delivery
 limit, so the commands refuse to read a queue there if its management API shows a limit.
 Ctrl-C loses nothing: unsettled messages go back.`,
-		Args: cobra.ArbitraryArgs,
-		RunE: command.Group,
-	}
-	cmd.AddCommand(listCommand(), showCommand(), redriveCommand(), purgeCommand(), exportCommand(), importCommand())
-	return cmd
+	}, listCommand(), showCommand(), redriveCommand(), purgeCommand(), exportCommand(), importCommand())
 }
 
 // letters has the flags of all commands that work on one queue of dead letters.

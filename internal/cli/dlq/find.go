@@ -1,6 +1,7 @@
 package dlq
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -36,9 +37,7 @@ func printDeadLetterQueues(cmd *cobra.Command, found []DeadLetterQueue, asJSON b
 	row("MESSAGES", "UNACKED", "VHOST", "QUEUE", "FROM")
 	for _, q := range found {
 		from := strings.Join(q.From, ", ")
-		if from == "" {
-			from = "messages whose work queue is gone"
-		}
+		from = cmp.Or(from, "messages whose work queue is gone")
 		row(q.Messages, q.Unacked, q.VHost, q.Name, from)
 	}
 	_, err := fmt.Fprint(out, b.String())

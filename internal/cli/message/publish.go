@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"time"
 
@@ -212,9 +213,7 @@ func (p *publishing) filler(cmd *cobra.Command) (func(*outgoing), error) {
 		if len(headers) > 0 && o.msg.Headers == nil {
 			o.msg.Headers = amqp.Table{}
 		}
-		for k, v := range headers {
-			o.msg.Headers[k] = v
-		}
+		maps.Copy(o.msg.Headers, headers)
 		if p.transient {
 			o.msg.DeliveryMode = amqp.Transient
 		}

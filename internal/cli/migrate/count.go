@@ -101,7 +101,7 @@ func (s *side) count(ctx context.Context, vhost string, dryRun bool) ([]stock, e
 	if s.warren { // its exchanges delay messages in queues
 		return all, nil
 	}
-	exchanges, err := s.client.PagedObjects(ctx, inVHost("exchanges", vhost), url.Values{"disable_stats": {"true"}})
+	exchanges, err := s.client.PagedObjects(ctx, mgmtclient.InVHost("exchanges", vhost), url.Values{"disable_stats": {"true"}})
 	for _, row := range exchanges {
 		if row.Text("type") != "x-delayed-message" {
 			continue
@@ -118,7 +118,7 @@ func (s *side) count(ctx context.Context, vhost string, dryRun bool) ([]stock, e
 // queueRows lists the queues. RabbitMQ's usual list is made of statistics, which are old, or missing for a new queue. In
 // the list without statistics, classic queues answer for themselves, but streams have no numbers. So both are combined.
 func (s *side) queueRows(ctx context.Context, vhost string) ([]mgmtclient.Object, error) {
-	path := inVHost("queues", vhost)
+	path := mgmtclient.InVHost("queues", vhost)
 	usual, err := s.client.PagedObjects(ctx, path, nil)
 	if err != nil || s.warren {
 		return usual, err
@@ -180,13 +180,6 @@ func number(row mgmtclient.Object, member string) (n int, ok bool) {
 	text, _ := row[member].(json.Number)
 	i, err := text.Int64()
 	return int(i), err == nil
-}
-
-func inVHost(list, vhost string) string {
-	if vhost == "" {
-		return mgmtclient.Path(list)
-	}
-	return mgmtclient.Path(list, vhost)
 }
 
 // settled counts until the numbers show what the source has held since a given time.

@@ -104,7 +104,7 @@ func (s *side) checkPolicies(ctx context.Context, vhost string, file map[string]
 	}
 	for _, list := range slices.Sorted(maps.Keys(lists)) {
 		var all []policy
-		if err := s.client.Send(ctx, mgmtclient.Request{Method: http.MethodGet, Path: inVHost(list, vhost)}, &all); err != nil {
+		if err := s.client.Send(ctx, mgmtclient.Request{Method: http.MethodGet, Path: mgmtclient.InVHost(list, vhost)}, &all); err != nil {
 			return err
 		}
 		for _, p := range lists[list] {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/client/mgmtclient"
 	"github.com/warrenmq/warren/internal/client/migrate"
+	"github.com/warrenmq/warren/internal/platform/clock"
 )
 
 // layout is what a virtual host of the target is like, as far as that decides how its queues can be filled.
@@ -36,7 +37,7 @@ func (s *side) layout(ctx context.Context, vhost string) (*layout, error) {
 	if err != nil || s.extended {
 		return l, err
 	}
-	exchanges, err := s.client.PagedObjects(ctx, inVHost("exchanges", vhost), url.Values{"disable_stats": {"true"}})
+	exchanges, err := s.client.PagedObjects(ctx, mgmtclient.InVHost("exchanges", vhost), url.Values{"disable_stats": {"true"}})
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +48,7 @@ func (s *side) layout(ctx context.Context, vhost string) (*layout, error) {
 			l.routes.AddExchange(x.Text("name"), x.Text("type"))
 		}
 	}
-	policies, _ := s.client.Objects(ctx, inVHost("policies", vhost)) // it takes the tag policymaker
+	policies, _ := s.client.Objects(ctx, mgmtclient.InVHost("policies", vhost)) // it takes the tag policymaker
 	for _, p := range policies {
 		definition, _ := p["definition"].(map[string]any)
 		if to := p.Text("apply-to"); (to == "exchanges" || to == "all") && deduplicates(definition) {
@@ -76,15 +77,15 @@ func (s *side) queuesWithLimits(ctx context.Context, vhost string) ([]mgmtclient
 		if age > statsLatest || age > statsWithin && !slices.ContainsFunc(queues, func(q mgmtclient.Queue) bool { return q.Policy == nil }) {
 			return queues, nil
 		}
-		if err := pause(ctx, max(askEvery, statsWithin-age)); err != nil {
-			return nil, err
+		if clock.Sleep(ctx, max(askEvery, statsWithin-age)) != nil {
+			return nil, errors.New("interrupted")
 		}
 	}
 }
 
 func (s *side) mayLimitByPolicy(ctx context.Context, vhost string) bool {
 	for _, kind := range []string{"policies", "operator-policies"} {
-		policies, err := s.client.Objects(ctx, inVHost(kind, vhost))
+		policies, err := s.client.Objects(ctx, mgmtclient.InVHost(kind, vhost))
 		if err != nil || slices.ContainsFunc(policies, func(p mgmtclient.Object) bool {
 			return p.Member("definition.max-length") != nil || p.Member("definition.max-length-bytes") != nil ||
 				p.Member("definition.message-ttl") != nil || p.Member("definition.expires") != nil
@@ -93,15 +94,6 @@ func (s *side) mayLimitByPolicy(ctx context.Context, vhost string) bool {
 		}
 	}
 	return false
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return errors.New("interrupted")
-	case <-time.After(d):
-		return nil
-	}
 }
 
 // whyNotInto says why a queue of the source cannot be moved to this virtual host, or returns "".
@@ -199,8 +191,8 @@ func (s *side) length(ctx context.Context, q *mgmtclient.Queue, withBytes bool) 
 		if messages = int64(ready); err != nil || ready == 0 || !withBytes {
 			return messages, 0, err
 		}
-		if err := pause(ctx, statsLatest); err != nil { // only the statistics know the bytes
-			return 0, 0, err
+		if clock.Sleep(ctx, statsLatest) != nil { // only the statistics know the bytes
+			return 0, 0, errors.New("interrupted")
 		}
 	}
 	row, err := s.client.Object(ctx, mgmtclient.Path("queues", q.VHost, q.Name))

@@ -16,6 +16,7 @@ import (
 	"github.com/warrenmq/warren/internal/cli/config"
 	"github.com/warrenmq/warren/internal/cluster"
 	"github.com/warrenmq/warren/internal/cluster/replica"
+	"github.com/warrenmq/warren/internal/platform/clock"
 )
 
 const (
@@ -129,9 +130,7 @@ func changeNodes(ctx context.Context, c *config.Cluster, change replica.Change) 
 				return err
 			}
 		}
-		select {
-		case <-time.After(leaderRetry):
-		case <-ctx.Done():
+		if clock.Sleep(ctx, leaderRetry) != nil {
 			return err
 		}
 	}

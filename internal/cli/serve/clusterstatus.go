@@ -29,18 +29,14 @@ const askTimeout = 3 * time.Second
 
 // ClusterCommand is "warren cluster".
 func ClusterCommand() *cobra.Command {
-	cmd := &cobra.Command{
+	return command.NewGroup(&cobra.Command{
 		Use:   "cluster COMMAND",
 		Short: "Show or change the nodes of a cluster, or rescue its data",
 		Long: `These commands show and change the nodes of a cluster that warren serve --cluster runs,
 and rescue data when too many nodes are lost.`,
 		Example: `  warren cluster status --config /etc/warren/warren.toml
   warren cluster add d=10.0.0.4:5679 --config /etc/warren/warren.toml`,
-		Args: cobra.ArbitraryArgs,
-		RunE: command.Group,
-	}
-	cmd.AddCommand(clusterStatusCommand(), clusterAddCommand(), clusterReplaceCommand(), clusterRemoveCommand(), clusterTransferCommand(), clusterRecoverCommand(), clusterExtractCommand())
-	return cmd
+	}, clusterStatusCommand(), clusterAddCommand(), clusterReplaceCommand(), clusterRemoveCommand(), clusterTransferCommand(), clusterRecoverCommand(), clusterExtractCommand())
 }
 
 // clusterSettings are the settings of a cluster for a command.

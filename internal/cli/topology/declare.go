@@ -14,14 +14,10 @@ import (
 
 // DeclareCommand is "warren declare" with the subcommands for queues and exchanges.
 func DeclareCommand() *cobra.Command {
-	cmd := &cobra.Command{
+	return command.NewGroup(&cobra.Command{
 		Use:   "declare (queue | exchange) NAME",
 		Short: "Create a queue or an exchange, or check an existing one",
-		Args:  cobra.ArbitraryArgs,
-		RunE:  command.Group,
-	}
-	cmd.AddCommand(declareQueueCommand(), declareExchangeCommand())
-	return cmd
+	}, declareQueueCommand(), declareExchangeCommand())
 }
 
 func declareQueueCommand() *cobra.Command {

@@ -14,14 +14,10 @@ import (
 
 // DeleteCommand is "warren delete" with the subcommands for queues and exchanges.
 func DeleteCommand() *cobra.Command {
-	cmd := &cobra.Command{
+	return command.NewGroup(&cobra.Command{
 		Use:   "delete (queue | exchange) NAME",
 		Short: "Delete a queue with its messages, or an exchange",
-		Args:  cobra.ArbitraryArgs,
-		RunE:  command.Group,
-	}
-	cmd.AddCommand(deleteQueueCommand(), deleteExchangeCommand())
-	return cmd
+	}, deleteQueueCommand(), deleteExchangeCommand())
 }
 
 func deleteQueueCommand() *cobra.Command {
@@ -37,15 +33,8 @@ command fails, because the name may be mistyped. With --if-exists it succeeds.`,
 		Args: command.ExactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return to.WithClient(cmd, func(c *connect.Client) error {
-				there, err := exists(c, func() error {
-					_, err := c.Channel.QueueDeclarePassive(args[0], false, false, false, false, nil)
-					return err
-				})
-				if err != nil {
-					return err
-				}
-				if !there {
-					return notThere(cmd, "queue", args[0], ifExists)
+				if _, err := c.Channel.QueueDeclarePassive(args[0], false, false, false, false, nil); err != nil {
+					return notThere(cmd, c, err, "queue", args[0], ifExists)
 				}
 				n, err := c.Channel.QueueDelete(args[0], ifUnused, ifEmpty, false)
 				if err != nil {
@@ -75,19 +64,13 @@ command fails, because the name may be mistyped. With --if-exists it succeeds.`,
 		Args:    command.ExactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return to.WithClient(cmd, func(c *connect.Client) error {
-				there, err := exists(c, func() error {
-					return c.Channel.ExchangeDeclarePassive(args[0], amqp.ExchangeDirect, false, false, false, false, nil)
-				})
-				if err != nil {
-					return err
-				}
-				if !there {
-					return notThere(cmd, "exchange", args[0], ifExists)
+				if err := c.Channel.ExchangeDeclarePassive(args[0], amqp.ExchangeDirect, false, false, false, false, nil); err != nil {
+					return notThere(cmd, c, err, "exchange", args[0], ifExists)
 				}
 				if err := c.Channel.ExchangeDelete(args[0], ifUnused, false); err != nil {
 					return c.Explain(err)
 				}
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "exchange %s deleted\n", args[0])
+				_, err := fmt.Fprintf(cmd.OutOrStdout(), "exchange %s deleted\n", args[0])
 				return err
 			})
 		},
@@ -98,26 +81,15 @@ command fails, because the name may be mistyped. With --if-exists it succeeds.`,
 	return cmd
 }
 
-// notThere reports that there was nothing to delete.
-func notThere(cmd *cobra.Command, kind, name string, allowed bool) error {
+// notThere reports the failure of a passive declare. In the protocol, deleting a queue or exchange
+// that does not exist succeeds, so without that check a mistyped name would look like a deletion.
+func notThere(cmd *cobra.Command, c *connect.Client, failed error, kind, name string, allowed bool) error {
+	if server, ok := errors.AsType[*amqp.Error](failed); !ok || !server.Server || server.Code != amqp.NotFound {
+		return c.Explain(failed)
+	}
 	if !allowed {
 		return fmt.Errorf("there is no %s %s (with --if-exists this is not an error)", kind, name)
 	}
 	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s %s does not exist\n", kind, name)
 	return err
-}
-
-// exists runs a passive declare. In the protocol, deleting a queue or exchange that does
-// not exist succeeds, so without this check a mistyped name would look like a deletion.
-// If the object is missing, the channel is closed, and exists opens a new one.
-func exists(c *connect.Client, passive func() error) (bool, error) {
-	err := passive()
-	var server *amqp.Error
-	switch {
-	case err == nil:
-		return true, nil
-	case errors.As(err, &server) && server.Server && server.Code == amqp.NotFound:
-		return false, c.ReopenChannel()
-	}
-	return false, c.Explain(err)
 }

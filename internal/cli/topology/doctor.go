@@ -13,6 +13,7 @@ import (
 	"github.com/warrenmq/warren/internal/cli/stdio"
 	"github.com/warrenmq/warren/internal/client/doctor"
 	"github.com/warrenmq/warren/internal/client/mgmtclient"
+	"github.com/warrenmq/warren/internal/platform/clock"
 	"github.com/warrenmq/warren/internal/platform/suggest"
 )
 
@@ -150,8 +151,8 @@ func (e *examine) throughAPI(ctx context.Context, c *mgmtclient.Client) (*doctor
 	}
 	var second *doctor.Look
 	if e.interval > 0 {
-		if err := pause(ctx, e.interval); err != nil {
-			return nil, err
+		if clock.Sleep(ctx, e.interval) != nil {
+			return nil, command.ErrInterrupted
 		}
 		if second, err = doctor.LookAt(ctx, c, e.vhost); err != nil {
 			return nil, err
@@ -173,8 +174,8 @@ func (e *examine) overAMQP(cmd *cobra.Command, vhost string) (report *doctor.Rep
 		}
 		var second *doctor.Look
 		if e.interval > 0 {
-			if err := pause(cmd.Context(), e.interval); err != nil {
-				return err
+			if clock.Sleep(cmd.Context(), e.interval) != nil {
+				return command.ErrInterrupted
 			}
 			if second, err = doctor.LookOverAMQP(c.Conn, vhost, &e.options, 0); err != nil {
 				return err
@@ -184,16 +185,4 @@ func (e *examine) overAMQP(cmd *cobra.Command, vhost string) (report *doctor.Rep
 		return err
 	})
 	return report, err
-}
-
-// pause waits, or returns an error if it was interrupted.
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return command.ErrInterrupted
-	}
 }

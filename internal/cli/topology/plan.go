@@ -19,18 +19,14 @@ import (
 
 // Command is "warren topology" with the subcommands plan, apply and verify.
 func Command() *cobra.Command {
-	cmd := &cobra.Command{
+	return command.NewGroup(&cobra.Command{
 		Use:   "topology (plan | apply | verify) QUEUE...",
 		Short: "Print, create or check the queues that retries and dead letters need",
 		Long: `Package reliable needs some more queues, exchanges and bindings for each work queue: for
 delayed retries, for dead letters, and for messages whose work queue was deleted. Plan
 prints them and needs no broker. Apply creates them, and verify checks whether a broker
 has them. They are exactly those that the package declares itself.`,
-		Args: cobra.ArbitraryArgs,
-		RunE: command.Group,
-	}
-	cmd.AddCommand(planCommand(), applyCommand(), verifyCommand())
-	return cmd
+	}, planCommand(), applyCommand(), verifyCommand())
 }
 
 // workQueues has the flags that say which queues are meant and how they are declared.

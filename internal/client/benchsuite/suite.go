@@ -1,6 +1,7 @@
 package benchsuite
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -106,12 +107,8 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	s := &suite{Options: o, machine: thisMachine()}
-	if s.Scale == 0 {
-		s.Scale = 1
-	}
-	if s.Disk == "" {
-		s.Disk = s.Out
-	}
+	s.Scale = cmp.Or(s.Scale, 1)
+	s.Disk = cmp.Or(s.Disk, s.Out)
 	if err := os.MkdirAll(s.Out, 0o755); err != nil {
 		return err
 	}

@@ -20,9 +20,8 @@ type arrival[T any] struct {
 // consumer passes the messages of its handlers to the step, one by one. All messages
 // whose handlers are waiting count as held, even if the step has not looked at them yet.
 type consumer[T any] struct {
-	program *program
-	ledger  *ledger
-	inbox   chan *arrival[T]
+	ledger *ledger
+	inbox  chan *arrival[T]
 
 	mu      sync.Mutex
 	held    map[*arrival[T]]bool
@@ -42,7 +41,7 @@ const drainWithin = 200 * time.Millisecond
 // duplicates.
 func consume[T any](ctx context.Context, s *stage, p *program, q reliable.Queue, options ...reliable.ConsumeOption) (*consumer[T], error) {
 	s.doing = "starting a consumer on " + q.Name
-	c := &consumer[T]{program: p, ledger: s.ledger, inbox: make(chan *arrival[T], inboxSize), held: map[*arrival[T]]bool{}}
+	c := &consumer[T]{ledger: s.ledger, inbox: make(chan *arrival[T], inboxSize), held: map[*arrival[T]]bool{}}
 	p.mu.Lock()
 	p.duplicate = func(d *reliable.Delivery) {
 		c.inbox <- &arrival[T]{Message: &reliable.Message[T]{Delivery: d}, at: time.Now(), duplicate: true}

@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -104,9 +105,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 }
 
 func newLesson(o Options) (*lesson, error) {
-	if o.URL == "" {
-		o.URL = defaultURL
-	}
+	o.URL = cmp.Or(o.URL, defaultURL)
 	if o.Out == nil {
 		o.Out = io.Discard
 	}
@@ -192,9 +191,7 @@ func describe(conn *amqp.Connection, d *dialer) string {
 	if own := text("warren_version"); own != "" {
 		name, version = "WarrenMQ", own // even if it is configured to claim another product
 	}
-	if name == "" {
-		name = "an AMQP 0-9-1 broker"
-	}
+	name = cmp.Or(name, "an AMQP 0-9-1 broker")
 	if version != "" {
 		name += " " + version
 	}

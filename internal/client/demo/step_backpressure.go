@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/warrenmq/warren/internal/platform/clock"
 	"github.com/warrenmq/warren/reliable"
 )
 
@@ -171,13 +172,13 @@ func (s *stage) share(parent context.Context, slow *consumer[job], queue reliabl
 				}
 			}
 			before, _ := behind(other.Load(), slow)
-			pause(ctx, slowWork)
+			_ = clock.Sleep(ctx, slowWork)
 			for ctx.Err() == nil {
 				done, none := behind(other.Load(), slow)
 				if done >= before+slowness || none {
 					return
 				}
-				pause(ctx, time.Millisecond)
+				_ = clock.Sleep(ctx, time.Millisecond)
 			}
 		})
 	})
@@ -199,7 +200,7 @@ func (s *stage) share(parent context.Context, slow *consumer[job], queue reliabl
 	workers.Go(func() {
 		workOff(ctx, fast, results, func() {
 			if s.sabotage.everyoneSlow {
-				pause(ctx, 2*slowWork)
+				_ = clock.Sleep(ctx, 2*slowWork)
 			}
 		})
 	})
@@ -216,14 +217,6 @@ func behind(fast, slow *consumer[job]) (done int, none bool) {
 	_, _, done = fast.holding()
 	held, _, slowDone := slow.holding()
 	return done, done+slowDone+held >= jobs
-}
-
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
 
 func (s *stage) showPressure(ctx context.Context, slow *consumer[job], queue string) error {

@@ -1,6 +1,7 @@
 package loadgen
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"net"
@@ -193,18 +194,7 @@ func (c *Client) send(channel uint16, m wire.Method) error {
 }
 
 // Next returns the next frame; it is valid until the following call.
-func (c *Client) Next() (wire.Frame, error) {
-	for {
-		f, n, err := wire.ParseFrame(c.buf[c.r:c.w], 0)
-		if err != nil || n > 0 {
-			c.r += n
-			return f, err
-		}
-		if err := c.fill(); err != nil {
-			return f, err
-		}
-	}
-}
+func (c *Client) Next() (wire.Frame, error) { return c.frame(nil) }
 
 func (c *Client) fill() error {
 	if c.w == len(c.buf) && len(c.buf) < readBytes {
@@ -222,17 +212,7 @@ func (c *Client) fill() error {
 
 // Publishes returns the frames of count publishes to a queue, for Write.
 func Publishes(queue string, count int, bodyBytes int, persistent bool) []byte {
-	mode := uint8(1)
-	if persistent {
-		mode = 2
-	}
-	p := amqp.Properties{Flags: amqp.FlagDeliveryMode, DeliveryMode: mode}
-	one := wire.AppendContent(nil, channelNumber, &wire.BasicPublish{RoutingKey: queue}, &p, make([]byte, bodyBytes), frameMax)
-	all := make([]byte, 0, count*len(one))
-	for range count {
-		all = append(all, one...)
-	}
-	return all
+	return bytes.Repeat(AppendPublish(nil, channelNumber, "", queue, persistent, make([]byte, bodyBytes)), count)
 }
 
 // Write sends prebuilt frames.
@@ -299,20 +279,13 @@ func (c *Client) ackOne(tag uint64, multiple bool) error {
 // Confirms reads until the publish with that number has been confirmed.
 func (c *Client) Confirms(upTo uint64) error {
 	for {
-		f, err := c.Next()
-		if err != nil {
+		switch k, err := c.NextConfirmation(nil); {
+		case err != nil:
 			return err
-		}
-		if f.Type != wire.FrameMethod {
-			continue
-		}
-		switch wire.PeekMethod(f.Payload) {
-		case wire.IDBasicAck:
-			if tag, _, _ := wire.ScanAck(f.Payload); tag >= upTo {
-				return nil
-			}
-		case wire.IDBasicNack, wire.IDChannelClose, wire.IDConnectionClose:
-			return fmt.Errorf("not confirmed: %s", wire.PeekMethod(f.Payload))
+		case k.Refused:
+			return fmt.Errorf("not confirmed: %s", wire.IDBasicNack)
+		case k.Tag >= upTo:
+			return nil
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package loadgen
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -164,10 +165,7 @@ func (c *Config) Check() error {
 
 // exchangeType returns ExchangeType, or direct if it is empty.
 func (c *Config) exchangeType() string {
-	if c.ExchangeType == "" {
-		return "direct"
-	}
-	return c.ExchangeType
+	return cmp.Or(c.ExchangeType, "direct")
 }
 
 // key returns the routing key of messages for a queue.

@@ -1,6 +1,7 @@
 package loadgen
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,10 +21,7 @@ func (b *Broker) dial(ctx context.Context) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	limit := b.LoginTimeout
-	if limit == 0 {
-		limit = defaultLoginTimeout
-	}
+	limit := cmp.Or(b.LoginTimeout, defaultLoginTimeout)
 	login, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var c *Client

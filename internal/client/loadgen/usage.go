@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/warrenmq/warren/internal/platform/clock"
 )
 
 // usage records what the processes had used at the beginning of a measurement.
@@ -56,7 +58,7 @@ func settleMemory(ctx context.Context, b *Broker, rep *Report, wait time.Duratio
 	if rep.Broker == nil || wait <= 0 {
 		return nil
 	}
-	if err := rest(ctx, wait); err != nil {
+	if err := clock.Sleep(ctx, wait); err != nil {
 		return err
 	}
 	rss, err := ResidentBytes(b.PID)
@@ -65,18 +67,6 @@ func settleMemory(ctx context.Context, b *Broker, rep *Report, wait time.Duratio
 	}
 	rep.Broker.RSSSettled = rss
 	return nil
-}
-
-// rest waits, unless ctx ends.
-func rest(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 const (
@@ -89,14 +79,14 @@ const (
 // not for ever. Without a PID it waits half a second.
 func Calm(ctx context.Context, b *Broker) error {
 	if b.PID == 0 {
-		return rest(ctx, 500*time.Millisecond)
+		return clock.Sleep(ctx, 500*time.Millisecond)
 	}
 	before, err := ProcessCPU(b.PID)
 	if err != nil {
 		return fmt.Errorf("the broker is gone: %w", err)
 	}
 	for end := time.Now().Add(calmMost); time.Now().Before(end); {
-		if err := rest(ctx, calmEvery); err != nil {
+		if err := clock.Sleep(ctx, calmEvery); err != nil {
 			return err
 		}
 		now, err := ProcessCPU(b.PID)

@@ -2,6 +2,7 @@ package mgmtclient
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -37,12 +38,8 @@ func (c *Client) Overview(ctx context.Context) (o Overview, err error) {
 	if o.Warren != "" {
 		o.Product, o.Version = "WarrenMQ", o.Warren
 	}
-	if o.Product == "" {
-		o.Product = "RabbitMQ" // versions before 3.8 do not name the product
-	}
-	if o.Version == "" {
-		o.Version = o.RabbitMQ
-	}
+	o.Product = cmp.Or(o.Product, "RabbitMQ") // versions before 3.8 do not name the product
+	o.Version = cmp.Or(o.Version, o.RabbitMQ)
 	return o, err
 }
 
@@ -52,9 +49,9 @@ func (c *Client) Whoami(ctx context.Context) (w Whoami, err error) {
 	return w, err
 }
 
-// inVHost returns the path of a list. If vhost is empty, it is the list for all virtual
+// InVHost returns the path of a list. If vhost is empty, it is the list for all virtual
 // hosts.
-func inVHost(list, vhost string) string {
+func InVHost(list, vhost string) string {
 	if vhost == "" {
 		return Path(list)
 	}
@@ -66,7 +63,7 @@ func inVHost(list, vhost string) string {
 // exchanges it returns at most one page. An empty vhost means all virtual hosts. It is
 // ignored for virtual hosts, users and connections.
 func (c *Client) Names(ctx context.Context, kind, vhost, prefix string) (names []string, err error) {
-	path, query := inVHost(kind, vhost), url.Values{"columns": {"name"}}
+	path, query := InVHost(kind, vhost), url.Values{"columns": {"name"}}
 	switch kind {
 	case "vhosts", "users", "connections":
 		path = Path(kind)
@@ -100,25 +97,25 @@ func (c *Client) Names(ctx context.Context, kind, vhost, prefix string) (names [
 
 // Queues returns the queues of a virtual host, or of all if vhost is empty.
 func (c *Client) Queues(ctx context.Context, vhost string) ([]Queue, error) {
-	return paged[Queue](ctx, c, inVHost("queues", vhost), nil)
+	return paged[Queue](ctx, c, InVHost("queues", vhost), nil)
 }
 
 // Exchanges returns the exchanges of a virtual host, or of all.
 func (c *Client) Exchanges(ctx context.Context, vhost string) ([]Exchange, error) {
-	return paged[Exchange](ctx, c, inVHost("exchanges", vhost), nil)
+	return paged[Exchange](ctx, c, InVHost("exchanges", vhost), nil)
 }
 
 // Bindings returns the bindings of a virtual host, or of all. The server does not support
 // pages for this list.
 func (c *Client) Bindings(ctx context.Context, vhost string) (all []Binding, err error) {
-	err = c.get(ctx, inVHost("bindings", vhost), &all)
+	err = c.get(ctx, InVHost("bindings", vhost), &all)
 	return all, err
 }
 
 // Consumers returns the consumers of a virtual host, or of all. The server does not
 // support pages for this list.
 func (c *Client) Consumers(ctx context.Context, vhost string) (all []Consumer, err error) {
-	err = c.get(ctx, inVHost("consumers", vhost), &all)
+	err = c.get(ctx, InVHost("consumers", vhost), &all)
 	return all, err
 }
 

@@ -11,6 +11,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/internal/client/mover"
+	"github.com/warrenmq/warren/internal/platform/clock"
 )
 
 const (
@@ -93,10 +94,7 @@ func (q *Queue) Move(ctx context.Context, r *Result) error {
 		if err := m.stalled(ErrNoRoom, time.Since(flowed)); err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(idle):
-		}
+		_ = clock.Sleep(ctx, idle)
 	}
 	return nil
 }

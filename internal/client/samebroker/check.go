@@ -12,6 +12,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/internal/client/mgmtclient"
+	"github.com/warrenmq/warren/internal/platform/clock"
 )
 
 // ErrDifferent says that the two addresses certainly lead to two brokers.
@@ -96,10 +97,8 @@ func await(ctx context.Context, within time.Duration, found func() (bool, error)
 		if last {
 			return ErrDifferent
 		}
-		select {
-		case <-ctx.Done():
+		if clock.Sleep(ctx, askEvery) != nil {
 			return fmt.Errorf("interrupted: %w", ctx.Err())
-		case <-time.After(askEvery):
 		}
 	}
 }

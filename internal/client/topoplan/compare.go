@@ -3,6 +3,7 @@ package topoplan
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -102,11 +103,7 @@ func differences(kind, haveKind string, durable, haveDurable, autoDelete, haveAu
 			want[k] = nil
 		}
 	}
-	keys := make([]string, 0, len(want))
-	for k := range want {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
+	keys := slices.Sorted(maps.Keys(want))
 	for _, k := range keys {
 		add(k, want[k], have[k])
 	}

@@ -1,6 +1,7 @@
 package topoplan
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -170,8 +171,5 @@ func levelNames(levels []int) string {
 }
 
 func orDefault(exchange string) string {
-	if exchange == "" {
-		return "the default exchange"
-	}
-	return exchange
+	return cmp.Or(exchange, "the default exchange")
 }

@@ -9,8 +9,10 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/warrenmq/warren/internal/client/amqpconv"
 	"github.com/warrenmq/warren/internal/client/mover"
 	"github.com/warrenmq/warren/internal/mgmt/shovel"
+	"github.com/warrenmq/warren/internal/platform/clock"
 )
 
 // errInMemory keeps a broker that was started for a trial, with the definitions of a real one, from taking live
@@ -50,7 +52,7 @@ func (w *worker) move(ctx context.Context) error {
 		return fmt.Errorf("failed to set up topology: %w", err)
 	}
 	p := &mover.Pipe{
-		Source: source.Connection, Queue: queue, Poll: autoDelete, ConsumerTag: w.spec.ConsumerName, Arguments: table(w.spec.ConsumerArgs), Window: w.spec.Prefetch,
+		Source: source.Connection, Queue: queue, Poll: autoDelete, ConsumerTag: w.spec.ConsumerName, Arguments: amqpconv.ClientTable(w.spec.ConsumerArgs), Window: w.spec.Prefetch,
 		Most: w.begin(source, ready), AckFirst: w.spec.Ack == shovel.NoAck, Hold: w.host.Hold, Progress: &w.progress, Target: t.open, Drop: w.drop,
 		Stalled: func(why error, since time.Duration) error { return w.stalled(ctx, why, since) },
 		Copy:    func(d *amqp.Delivery) (mover.Copy, error) { return w.copyOf(d, source.uri, w.target.uri), nil },
@@ -182,10 +184,7 @@ func (w *worker) stalled(ctx context.Context, why error, since time.Duration) er
 		return why
 	default:
 		w.fail(why)
-		select {
-		case <-time.After(w.spec.ReconnectDelay):
-		case <-ctx.Done():
-		}
+		_ = clock.Sleep(ctx, w.spec.ReconnectDelay)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/warrenmq/warren/internal/client/amqpconv"
 	"github.com/warrenmq/warren/internal/client/mover"
 	fields "github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/deadletter"
@@ -32,7 +33,7 @@ func (q *privateQueue) bind(e *shovel.End) error {
 	}
 	defer ch.Close()
 	if q.name == "" {
-		declared, err := ch.QueueDeclare("", false, false, true, false, table(e.QueueArgs))
+		declared, err := ch.QueueDeclare("", false, false, true, false, amqpconv.ClientTable(e.QueueArgs))
 		if err != nil {
 			return err
 		}
@@ -55,7 +56,7 @@ func declare(conn *amqp.Connection, queue string, e *shovel.End) (ready int, err
 		}
 		var q amqp.Queue
 		if create {
-			q, err = ch.QueueDeclare(queue, true, false, false, false, table(e.QueueArgs))
+			q, err = ch.QueueDeclare(queue, true, false, false, false, amqpconv.ClientTable(e.QueueArgs))
 		} else {
 			q, err = ch.QueueDeclarePassive(queue, true, false, false, false, nil)
 		}
@@ -132,7 +133,7 @@ func replace(m *amqp.Publishing, key string, value any) {
 	case "content_encoding":
 		m.ContentEncoding, flag = text, fields.FlagContentEncoding
 	case "headers":
-		m.Headers, exact.Fields = table(value.(fields.Table)), nil
+		m.Headers, exact.Fields = amqpconv.ClientTable(value.(fields.Table)), nil
 	case "delivery_mode":
 		m.DeliveryMode = uint8(number)
 	case "priority":
@@ -158,30 +159,4 @@ func replace(m *amqp.Publishing, key string, value any) {
 	}
 	exact.Flags |= flag
 	exact.Put(m)
-}
-
-// table converts arguments from a parameter to the client's types.
-func table(t fields.Table) amqp.Table {
-	if t == nil {
-		return nil
-	}
-	out := amqp.Table{}
-	for _, f := range t {
-		out[f.Key] = field(f.Value)
-	}
-	return out
-}
-
-func field(v any) any {
-	switch v := v.(type) {
-	case fields.Table:
-		return table(v)
-	case fields.Array:
-		out := make([]any, len(v))
-		for i, x := range v {
-			out[i] = field(x)
-		}
-		return out
-	}
-	return v
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/mgmt/rows"
+	"github.com/warrenmq/warren/internal/platform/clock"
 )
 
 // asksDryRun reports whether a query has a parameter such as dry-run, with any value. RabbitMQ ignores
@@ -90,9 +91,7 @@ func (a *account) describe(vhost, name string, needsPolicy func(*rows.Queue) boo
 		if q.Policy != nil {
 			return &q.Queue, json.Unmarshal(q.Policy, &q.Queue.Policy)
 		}
-		select {
-		case <-time.After(askEvery):
-		case <-ctx.Done():
+		if clock.Sleep(ctx, askEvery) != nil {
 			return nil, errors.New("RabbitMQ does not say which policy it has")
 		}
 	}

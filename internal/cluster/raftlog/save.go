@@ -2,7 +2,6 @@ package raftlog
 
 import (
 	"encoding/json"
-	"errors"
 	"math"
 	"path/filepath"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/warrenmq/warren/internal/storage/seglog"
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // statePrefix begins the names of the files with saved states. A number follows.
@@ -82,15 +82,7 @@ func (s *Save) Write() error {
 	}
 	name := statePrefix + strconv.Itoa(s.number)
 	fsys := s.l.cfg.FS
-	f, err := fsys.Create(filepath.Join(s.l.cfg.Dir, name))
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(text, 0)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
+	if err = vfs.WriteFile(fsys, filepath.Join(s.l.cfg.Dir, name), text); err == nil {
 		err = fsys.SyncDir(s.l.cfg.Dir)
 	}
 	if err != nil {

@@ -78,15 +78,7 @@ func writeIdentity(fsys vfs.FS, path string, i Identity) error {
 	if err != nil {
 		return err
 	}
-	f, err := fsys.Create(path)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(append(text, '\n'), 0)
-	if err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close(), fsys.SyncDir(filepath.Dir(path)))
+	return errors.Join(vfs.WriteFile(fsys, path, append(text, '\n')), fsys.SyncDir(filepath.Dir(path)))
 }
 
 // origin returns the identity of the cluster that the plain files in a directory come from. Its generation is -1

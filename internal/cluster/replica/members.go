@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -370,9 +371,7 @@ func (r *Replica) MayLead(name string) error {
 		return refuse("no node of the cluster has the name %s: its nodes are %s", name, list(slices.Sorted(maps.Keys(r.machine.Nodes))))
 	}
 	if r.successor(name) == 0 {
-		if name == "" {
-			name = "any other one"
-		}
+		name = cmp.Or(name, "any other one")
 		return refuse("node %s cannot lead now, because it does not answer or lacks data: see warren cluster status", name)
 	}
 	return nil

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -147,9 +148,7 @@ func Open(c Config) (*Replica, error) {
 	}
 	def(&c.SaveBytes)
 	def(&c.KeepBytes)
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if err := fenced(c.FS, c.Dir); err != nil {
 		return nil, err
 	}

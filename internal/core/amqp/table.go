@@ -71,6 +71,39 @@ func (t Table) Get(key string) (any, bool) {
 	return nil, false
 }
 
+// Lookup returns the first value stored under key, if it is a T.
+func Lookup[T any](t Table, key string) (T, bool) {
+	v, _ := t.Get(key)
+	typed, ok := v.(T)
+	return typed, ok
+}
+
+// Text returns the string under key, or "" if there is none.
+func (t Table) Text(key string) string {
+	s, _ := Lookup[string](t, key)
+	return s
+}
+
+// Texts returns the strings in the array under key, and leaves out its other values.
+func (t Table) Texts(key string) (list []string) {
+	a, _ := Lookup[Array](t, key)
+	for _, v := range a {
+		if s, ok := v.(string); ok {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// TextArray returns an array of strings.
+func TextArray(list []string) Array {
+	a := make(Array, len(list))
+	for i, s := range list {
+		a[i] = s
+	}
+	return a
+}
+
 // Set returns t with key set to v. If the key exists, its value is replaced in place.
 // Otherwise the field is appended.
 func (t Table) Set(key string, v any) Table {

@@ -222,6 +222,9 @@ func (r *Reader) value() any {
 // MaxTableDepth, and floats that are not finite.
 func AppendTable(dst []byte, t Table) []byte { return appendTableAt(dst, t, 1) }
 
+// AppendValue appends the tag and the value of one field, as AppendTable does.
+func AppendValue(dst []byte, v any) []byte { return appendValue(dst, v, 1) }
+
 func appendTableAt(dst []byte, t Table, depth int) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)

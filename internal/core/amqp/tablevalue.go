@@ -56,26 +56,10 @@ func EqualTables(a, b Table) bool {
 	if len(a) != len(b) {
 		return false
 	}
-	if !sameKeys(a, b) {
+	if !slices.EqualFunc(a, b, func(x, y Field) bool { return x.Key == y.Key }) {
 		a, b = sortedByKey(a), sortedByKey(b)
 	}
-	for i := range a {
-		if a[i].Key != b[i].Key || !EqualValues(a[i].Value, b[i].Value) {
-			return false
-		}
-	}
-	return true
-}
-
-// sameKeys reports whether a and b, which must have the same length, have the same keys in
-// the same order.
-func sameKeys(a, b Table) bool {
-	for i := range a {
-		if a[i].Key != b[i].Key {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(a, b, func(x, y Field) bool { return x.Key == y.Key && EqualValues(x.Value, y.Value) })
 }
 
 func sortedByKey(t Table) Table {

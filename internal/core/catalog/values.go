@@ -31,7 +31,7 @@ func (v VHost) Entry(name string) Entry {
 // VHostOf reads the value of a virtual host.
 func VHostOf(t amqp.Table) VHost {
 	return VHost{
-		Description: text(t, "description"), Tags: texts(t, "tags"), DefaultQueueType: text(t, "default_queue_type"),
+		Description: t.Text("description"), Tags: t.Texts("tags"), DefaultQueueType: t.Text("default_queue_type"),
 		Tracing: truth(t, "tracing"), Protected: truth(t, "protected_from_deletion"),
 	}
 }
@@ -67,7 +67,7 @@ func (u User) Entry(name string) Entry {
 func UserOf(t amqp.Table) User {
 	hash, _ := t.Get("password_hash")
 	b, _ := hash.([]byte)
-	return User{PasswordHash: b, Hashing: text(t, "hashing_algorithm"), Tags: texts(t, "tags"), AllVHosts: truth(t, "all_vhosts")}
+	return User{PasswordHash: b, Hashing: t.Text("hashing_algorithm"), Tags: t.Texts("tags"), AllVHosts: truth(t, "all_vhosts")}
 }
 
 // Permission says what a user may do in a virtual host. The names of resources must match these
@@ -82,7 +82,7 @@ func (p Permission) Entry(vhost, user string) Entry {
 
 // PermissionOf reads the value of a permission.
 func PermissionOf(t amqp.Table) Permission {
-	return Permission{Configure: text(t, "configure"), Write: text(t, "write"), Read: text(t, "read")}
+	return Permission{Configure: t.Text("configure"), Write: t.Text("write"), Read: t.Text("read")}
 }
 
 // TopicPermission further restricts what a user may do at a topic exchange. Routing keys must match
@@ -97,7 +97,7 @@ func (p TopicPermission) Entry(vhost, user, exchange string) Entry {
 
 // TopicPermissionOf reads the value of a topic permission.
 func TopicPermissionOf(t amqp.Table) TopicPermission {
-	return TopicPermission{Write: text(t, "write"), Read: text(t, "read")}
+	return TopicPermission{Write: t.Text("write"), Read: t.Text("read")}
 }
 
 // Policy is the value of a user's or an operator's policy.
@@ -118,7 +118,7 @@ func (p Policy) Entry(kind Kind, vhost, name string) Entry {
 
 // PolicyOf reads the value of a policy.
 func PolicyOf(t amqp.Table) Policy {
-	p := Policy{Pattern: text(t, "pattern"), ApplyTo: text(t, "apply-to")}
+	p := Policy{Pattern: t.Text("pattern"), ApplyTo: t.Text("apply-to")}
 	if v, ok := t.Get("priority"); ok {
 		p.Priority, _ = v.(int64)
 	}
@@ -145,8 +145,7 @@ func KeptObject(vhost, name, part string, object amqp.Table) Entry {
 
 // KeptFields returns the fields in an entry from KeptObject.
 func KeptFields(t amqp.Table) amqp.Table {
-	v, _ := t.Get("object")
-	object, _ := v.(amqp.Table)
+	object, _ := amqp.Lookup[amqp.Table](t, "object")
 	return object
 }
 
@@ -243,11 +242,7 @@ func setTexts(t amqp.Table, key string, list []string) amqp.Table {
 	if len(list) == 0 {
 		return t
 	}
-	a := make(amqp.Array, len(list))
-	for i, s := range list {
-		a[i] = s
-	}
-	return t.Set(key, a)
+	return t.Set(key, amqp.TextArray(list))
 }
 
 func setTrue(t amqp.Table, key string, on bool) amqp.Table {
@@ -255,23 +250,6 @@ func setTrue(t amqp.Table, key string, on bool) amqp.Table {
 		return t
 	}
 	return t.Set(key, true)
-}
-
-func text(t amqp.Table, key string) string {
-	v, _ := t.Get(key)
-	s, _ := v.(string)
-	return s
-}
-
-func texts(t amqp.Table, key string) (list []string) {
-	v, _ := t.Get(key)
-	a, _ := v.(amqp.Array)
-	for _, x := range a {
-		if s, ok := x.(string); ok {
-			list = append(list, s)
-		}
-	}
-	return list
 }
 
 func truth(t amqp.Table, key string) bool {

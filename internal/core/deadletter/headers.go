@@ -87,16 +87,9 @@ func Select(h amqp.Table, keep func(name string) bool) (kept amqp.Table) {
 	return kept
 }
 
-// field returns the value under a name if it has the type T.
-func field[T any](t amqp.Table, name string) (T, bool) {
-	v, _ := t.Get(name)
-	typed, ok := v.(T)
-	return typed, ok
-}
-
 // fieldOrZero is field for callers to whom a missing value is the same as an empty one.
 func fieldOrZero[T any](t amqp.Table, name string) T {
-	v, _ := field[T](t, name)
+	v, _ := amqp.Lookup[T](t, name)
 	return v
 }
 
@@ -112,7 +105,7 @@ func count(t amqp.Table, name string) int {
 
 // timeOf reads a time in the form of RFC 3339. It is zero if there is none.
 func timeOf(t amqp.Table, name string) time.Time {
-	s, ok := field[string](t, name)
+	s, ok := amqp.Lookup[string](t, name)
 	if !ok {
 		return time.Time{}
 	}

@@ -74,7 +74,7 @@ func (l *Letter) readServer(h amqp.Table) {
 		if !ok || InDelayNetwork(d.Queue) {
 			continue
 		}
-		if at, ok := field[amqp.Timestamp](t, "time"); ok {
+		if at, ok := amqp.Lookup[amqp.Timestamp](t, "time"); ok {
 			d.At = time.Unix(int64(at), 0).UTC()
 		}
 		if l.Deaths = append(l.Deaths, d); len(l.Deaths) > 1 {
@@ -91,7 +91,7 @@ func (l *Letter) readServer(h amqp.Table) {
 
 func (l *Letter) readToolkit(h amqp.Table) {
 	read := func(name string, to *string) {
-		if s, ok := field[string](h, name); ok {
+		if s, ok := amqp.Lookup[string](h, name); ok {
 			*to = s
 		}
 	}

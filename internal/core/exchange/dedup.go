@@ -120,7 +120,7 @@ func (d *Dedup) ValueOf(headers []byte, now int64) (v Value, until int64, ok boo
 // HashValue returns the Value of a field. It is the same in every run and version.
 func HashValue(x any) Value {
 	var (
-		field     [64]byte // what appendValue makes of short values, without an allocation
+		field     [64]byte // what AppendValue makes of short values, without an allocation
 		sum       [sha256.Size]byte
 		n, isInt  = amqp.Int(x)
 		s, isText = x.(string)
@@ -135,7 +135,7 @@ func HashValue(x any) Value {
 		binary.BigEndian.PutUint32(field[1:], uint32(len(s)))
 		sum = sha256.Sum256(field[:5+copy(field[5:], s)])
 	default:
-		sum = sha256.Sum256(appendValue(nil, x))
+		sum = sha256.Sum256(amqp.AppendValue(nil, x))
 	}
 	return Value(sum[:])
 }

@@ -23,8 +23,7 @@ func delaysByArg(args amqp.Table) bool {
 // checkDelayedArgs requires the name of another type, which finally routes the messages,
 // and valid arguments for that type.
 func checkDelayedArgs(args amqp.Table) string {
-	v, _ := args.Get(delayedTypeArg)
-	t, _ := v.(string)
+	t := args.Text(delayedTypeArg)
 	spec, ok := Find(Type(t))
 	if !ok || spec.Type == Delayed {
 		return "Invalid argument, '" + delayedTypeArg + "' must be an existing exchange type"
@@ -37,8 +36,7 @@ func checkDelayedArgs(args amqp.Table) string {
 
 // delayedSpec returns the Spec of the type that finally routes the messages.
 func delayedSpec(s Spec, args amqp.Table) Spec {
-	v, _ := args.Get(delayedTypeArg)
-	t, _ := v.(string)
+	t := args.Text(delayedTypeArg)
 	if found, ok := Find(Type(t)); ok && found.Type != Delayed {
 		s = For(found.Type, args)
 	}

@@ -49,10 +49,8 @@ func consistentSpec(s Spec, args amqp.Table) Spec {
 
 func newConsistent(args amqp.Table, names Names) Table {
 	t := &consistent{names: names}
-	header, _ := args.Get(hashHeaderArg)
-	t.header, _ = header.(string)
-	property, _ := args.Get(hashPropertyArg)
-	t.property, _ = property.(string)
+	t.header = args.Text(hashHeaderArg)
+	t.property = args.Text(hashPropertyArg)
 	return t
 }
 

@@ -196,7 +196,7 @@ func TestHashValue(t *testing.T) {
 		values[text] = text
 	}
 	for x, as := range values {
-		sum := sha256.Sum256(appendValue(nil, as))
+		sum := sha256.Sum256(amqp.AppendValue(nil, as))
 		if got := HashValue(x); got != Value(sum[:16]) {
 			t.Errorf("%T %v: %x, want %x", x, x, got, sum[:16])
 		}

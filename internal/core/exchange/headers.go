@@ -153,7 +153,7 @@ func compileHeader(f amqp.Field) wantedHeader {
 	if f.Value == nil {
 		return w
 	}
-	enc := appendValue(nil, f.Value)
+	enc := amqp.AppendValue(nil, f.Value)
 	value, _, _ := cutValue(enc)
 	h := rawHeader{tag: enc[0], value: value}
 	switch w.class = classOf(h.tag); w.class {

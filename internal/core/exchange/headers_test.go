@@ -178,3 +178,6 @@ func BenchmarkHeadersRoute(b *testing.B) {
 		})
 	}
 }
+
+// appendFields appends a table without its length.
+func appendFields(b []byte, t amqp.Table) []byte { return append(b, amqp.AppendTable(nil, t)[4:]...) }

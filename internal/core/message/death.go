@@ -49,10 +49,10 @@ func (r Record) DeadLetter(dst []byte, b Death) (Dead, error) {
 	exchange, key := string(r.Exchange()), string(r.Key())
 	var cc []string
 	if !b.OneKey {
-		cc = stringsOf(p.Headers, "CC")
+		cc = p.Headers.Texts("CC")
 	}
 	keys := append([]string{key}, cc...)
-	keys = append(keys, stringsOf(p.Headers, "BCC")...)
+	keys = append(keys, p.Headers.Texts("BCC")...)
 	p.Headers = p.Headers.Delete("BCC")
 
 	var deaths amqp.Array
@@ -82,11 +82,10 @@ func (r Record) DeadLetter(dst []byte, b Death) (Dead, error) {
 func recordDeath(deaths amqp.Array, b Death, exchange, key string, cc []string, p *amqp.Properties) amqp.Array {
 	for i, d := range deaths {
 		t, _ := d.(amqp.Table)
-		if text(t, "queue") != b.Queue || text(t, "reason") != b.Reason {
+		if t.Text("queue") != b.Queue || t.Text("reason") != b.Reason {
 			continue
 		}
-		n, _ := t.Get("count")
-		count, _ := n.(int64)
+		count, _ := amqp.Lookup[int64](t, "count")
 		t = t.Set("count", count+1)
 		copy(deaths[1:i+1], deaths[:i])
 		deaths[0] = t
@@ -116,10 +115,10 @@ func recordDeath(deaths amqp.Array, b Death, exchange, key string, cc []string, 
 func (d *Dead) Cycle(queue string) bool {
 	for _, x := range d.deaths {
 		t, _ := x.(amqp.Table)
-		if text(t, "reason") == "rejected" {
+		if t.Text("reason") == "rejected" {
 			return false
 		}
-		if text(t, "queue") == queue {
+		if t.Text("queue") == queue {
 			return true
 		}
 	}
@@ -127,25 +126,6 @@ func (d *Dead) Cycle(queue string) bool {
 }
 
 func deathsOf(h amqp.Table) amqp.Array {
-	v, _ := h.Get("x-death")
-	a, _ := v.(amqp.Array)
+	a, _ := amqp.Lookup[amqp.Array](h, "x-death")
 	return a
-}
-
-func stringsOf(h amqp.Table, key string) []string {
-	v, _ := h.Get(key)
-	a, _ := v.(amqp.Array)
-	var out []string
-	for _, x := range a {
-		if s, ok := x.(string); ok {
-			out = append(out, s)
-		}
-	}
-	return out
-}
-
-func text(t amqp.Table, key string) string {
-	v, _ := t.Get(key)
-	s, _ := v.(string)
-	return s
 }

@@ -16,7 +16,7 @@ type Trace struct {
 // Published returns the firehose's copy of a message that was published and routed to the
 // named queues.
 func (t Trace) Published(r Record, queues []string) (Record, error) {
-	return t.copyOf(r, "publish."+string(r.Exchange()), amqp.Field{Key: "routed_queues", Value: textArray(queues)})
+	return t.copyOf(r, "publish."+string(r.Exchange()), amqp.Field{Key: "routed_queues", Value: amqp.TextArray(queues)})
 }
 
 // Delivered returns the firehose's copy of a message that a client received from a queue.
@@ -47,7 +47,7 @@ func (t Trace) copyOf(r Record, key string, last amqp.Field) (Record, error) {
 	}
 	return r.Rewrite(nil, TraceExchange, key, &amqp.Properties{Flags: amqp.FlagHeaders, Headers: amqp.Table{
 		{Key: "exchange_name", Value: string(r.Exchange())},
-		{Key: "routing_keys", Value: textArray(t.Keys)},
+		{Key: "routing_keys", Value: amqp.TextArray(t.Keys)},
 		{Key: "properties", Value: propertyTable(&p)},
 		{Key: "node", Value: t.Node},
 		{Key: "vhost", Value: t.VHost},
@@ -60,14 +60,6 @@ func (t Trace) copyOf(r Record, key string, last amqp.Field) (Record, error) {
 
 // maxKeyBytes is the longest routing key that the protocol allows.
 const maxKeyBytes = 255
-
-func textArray(list []string) amqp.Array {
-	a := make(amqp.Array, len(list))
-	for i, s := range list {
-		a[i] = s
-	}
-	return a
-}
 
 // propertyTable writes properties as RabbitMQ does: all numbers, even the timestamp, are
 // signed 32-bit integers. It leaves out the BCC header.

@@ -33,7 +33,7 @@ func withQueueType(r DeclareQueue) amqp.Table {
 // queueTypeOf reads x-queue-type. Like RabbitMQ, it treats the types "" and "undefined" as
 // classic.
 func queueTypeOf(args amqp.Table) QueueType {
-	switch s, _ := stringArg(args, typeArg); s {
+	switch s, _ := amqp.Lookup[string](args, typeArg); s {
 	case "quorum":
 		return Quorum
 	case "stream":

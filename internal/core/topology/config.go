@@ -95,9 +95,9 @@ func parseConfig(args amqp.Table) QueueConfig {
 		MaxPriority:       int(intArg(args, "x-max-priority")),
 		ConsumerTimeoutMs: min(intArg(args, "x-consumer-timeout"), maxExpiryMs),
 	}
-	c.DLX, c.HasDLX = stringArg(args, "x-dead-letter-exchange")
-	c.DLRoutingKey, c.HasDLRoutingKey = stringArg(args, "x-dead-letter-routing-key")
-	switch mode, _ := stringArg(args, "x-overflow"); {
+	c.DLX, c.HasDLX = amqp.Lookup[string](args, "x-dead-letter-exchange")
+	c.DLRoutingKey, c.HasDLRoutingKey = amqp.Lookup[string](args, "x-dead-letter-routing-key")
+	switch mode, _ := amqp.Lookup[string](args, "x-overflow"); {
 	case mode == "reject-publish":
 		c.Overflow = queue.RejectPublish
 	case mode == "reject-publish-dlx" && c.Type == Classic:
@@ -108,19 +108,19 @@ func parseConfig(args amqp.Table) QueueConfig {
 		c.ByDeadline, _ = v.(bool)
 	}
 	if c.MaxPriority == None { // else a policy has set them, and has no effect
-		c.FairBy, _ = stringArg(args, fairByArg)
-		c.Key, _ = stringArg(args, keyArg)
+		c.FairBy, _ = amqp.Lookup[string](args, fairByArg)
+		c.Key, _ = amqp.Lookup[string](args, keyArg)
 	}
 	c.Fair, c.Keyed = c.FairBy != "", c.Key != ""
 	c.FairUnacked, c.FairWeights = max(intArg(args, fairUnackedArg), 0), weightsOf(args)
-	if what, _ := stringArg(args, onDeadArg); what == "hold" {
+	if what, _ := amqp.Lookup[string](args, onDeadArg); what == "hold" {
 		c.HoldKeysBy = c.Key
 	}
-	c.ParkingQueue, c.KeepsDropped = stringArg(args, parkingArg)
+	c.ParkingQueue, c.KeepsDropped = amqp.Lookup[string](args, parkingArg)
 	c.ParkingQueue = CleanName(c.ParkingQueue)
 	dedup, _ := args.Get(exchange.DedupArg)
 	c.Deduplicates = dedup == true || dedup == "true"
-	strategy, _ := stringArg(args, "x-dead-letter-strategy")
+	strategy, _ := amqp.Lookup[string](args, "x-dead-letter-strategy")
 	c.AtLeastOnceDLX = strategy == "at-least-once"
 	c.AtLeastOnce = c.AtLeastOnceDLX && c.Type == Quorum && c.HasDLX && c.Overflow == queue.RejectPublish
 	if v, ok := args.Get("x-single-active-consumer"); ok {
@@ -161,7 +161,7 @@ const defaultSegmentBytes = 500_000_000
 
 func (c *QueueConfig) parseStream(args amqp.Table) {
 	c.MaxAgeMs, c.SegmentBytes = None, defaultSegmentBytes
-	if age, ok := stringArg(args, "x-max-age"); ok {
+	if age, ok := amqp.Lookup[string](args, "x-max-age"); ok {
 		c.MaxAgeMs, _ = ParseAge(age)
 	}
 	if n := intArg(args, "x-stream-max-segment-size-bytes"); n >= 0 {
@@ -194,19 +194,18 @@ func (c *QueueConfig) parseRetry(args amqp.Table) {
 	if least <= 0 || most <= 0 {
 		return
 	}
-	kind, _ := stringArg(args, "x-delayed-retry-type")
+	kind, _ := amqp.Lookup[string](args, "x-delayed-retry-type")
 	c.Retry = queue.RetryDelay{
 		Failed: kind == "failed" || kind == "all", Requeue: kind == "returned" || kind == "all",
 		MinMs: min(least, maxExpiryMs), MaxMs: min(most, maxExpiryMs), JitterPercent: max(intArg(args, retryJitterArg), 0),
 	}
-	growth, _ := stringArg(args, retryGrowthArg)
+	growth, _ := amqp.Lookup[string](args, retryGrowthArg)
 	c.Retry.Exponential = growth == "exponential"
 }
 
 // weightsOf returns the weights of x-fair-weights. Its keys are text, but a header's value may be a number.
 func weightsOf(args amqp.Table) queue.Weights {
-	v, _ := args.Get(fairWeightsArg)
-	table, _ := v.(amqp.Table)
+	table, _ := amqp.Lookup[amqp.Table](args, fairWeightsArg)
 	var list []byte
 	for _, f := range table {
 		n, _ := amqp.Int(f.Value)
@@ -225,10 +224,4 @@ func intArg(args amqp.Table, key string) int64 {
 		}
 	}
 	return None
-}
-
-func stringArg(args amqp.Table, key string) (string, bool) {
-	v, _ := args.Get(key)
-	s, ok := v.(string)
-	return s, ok
 }

@@ -20,7 +20,7 @@ func withAgeInMs(args amqp.Table) amqp.Table {
 }
 
 func ageOf(args amqp.Table) string {
-	s, _ := stringArg(args, "x-max-age")
+	s, _ := amqp.Lookup[string](args, "x-max-age")
 	return s
 }
 

@@ -150,7 +150,7 @@ func (v *VHost) ApplyPolicy(x *Exchange, policy amqp.Table) {
 		return
 	}
 	x.byPolicy = byPolicy
-	x.alternate, x.hasAlternate = stringArg(args, alternateArg)
+	x.alternate, x.hasAlternate = amqp.Lookup[string](args, alternateArg)
 	spec := exchange.For(x.Type, args)
 	x.delays, x.dedup = spec.Delays, spec.Dedup
 	v.epoch++

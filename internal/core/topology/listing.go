@@ -2,6 +2,7 @@ package topology
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -10,20 +11,14 @@ import (
 
 // Exchanges returns all exchanges, sorted by name. The default exchange comes first.
 func (v *VHost) Exchanges() []*Exchange {
-	xs := make([]*Exchange, 0, len(v.exchanges))
-	for _, x := range v.exchanges {
-		xs = append(xs, x)
-	}
+	xs := v.AppendExchanges(nil)
 	slices.SortFunc(xs, func(a, b *Exchange) int { return strings.Compare(a.Name, b.Name) })
 	return xs
 }
 
 // Queues returns all queues, sorted by name.
 func (v *VHost) Queues() []*Queue {
-	qs := make([]*Queue, 0, len(v.queues))
-	for _, q := range v.queues {
-		qs = append(qs, q)
-	}
+	qs := v.AppendQueues(nil)
 	slices.SortFunc(qs, func(a, b *Queue) int { return strings.Compare(a.Name, b.Name) })
 	return qs
 }
@@ -35,25 +30,12 @@ func implied(q *Queue) Binding {
 
 // Bindings returns all bindings, including those of the default exchange. They are sorted
 // by source, destination kind, destination and key.
-func (v *VHost) Bindings() []Binding {
-	bs := make([]Binding, 0, len(v.bindings)+len(v.queues))
-	for _, q := range v.queues {
-		bs = append(bs, implied(q))
-	}
-	for _, b := range v.bindings {
-		bs = append(bs, b.Binding)
-	}
-	return sortBindings(bs)
-}
+func (v *VHost) Bindings() []Binding { return sortBindings(v.AppendBindings(nil)) }
 
 // BindingsFrom returns the bindings that have an exchange as their source, sorted.
 func (v *VHost) BindingsFrom(x *Exchange) []Binding {
 	if x.Name == "" {
-		bs := make([]Binding, 0, len(v.queues))
-		for _, q := range v.queues {
-			bs = append(bs, implied(q))
-		}
-		return sortBindings(bs)
+		return sortBindings(v.appendImplied(nil))
 	}
 	return sortBindings(x.out.list(nil))
 }
@@ -94,20 +76,12 @@ func sortBindings(bs []Binding) []Binding {
 
 // AppendExchanges appends all exchanges.
 func (v *VHost) AppendExchanges(dst []*Exchange) []*Exchange {
-	dst = slices.Grow(dst, len(v.exchanges))
-	for _, x := range v.exchanges {
-		dst = append(dst, x)
-	}
-	return dst
+	return slices.AppendSeq(slices.Grow(dst, len(v.exchanges)), maps.Values(v.exchanges))
 }
 
 // AppendQueues appends all queues.
 func (v *VHost) AppendQueues(dst []*Queue) []*Queue {
-	dst = slices.Grow(dst, len(v.queues))
-	for _, q := range v.queues {
-		dst = append(dst, q)
-	}
-	return dst
+	return slices.AppendSeq(slices.Grow(dst, len(v.queues)), maps.Values(v.queues))
 }
 
 // AppendBindings appends all bindings, including those of the default exchange.

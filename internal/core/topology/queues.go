@@ -3,6 +3,7 @@ package topology
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/warrenmq/warren/internal/core/amqp"
@@ -218,10 +219,6 @@ func (v *VHost) OwnedQueues(connID uint64) []*Queue {
 	if len(mine) == 0 {
 		return nil
 	}
-	qs := make([]*Queue, 0, len(mine))
-	for _, q := range mine {
-		qs = append(qs, q)
-	}
-	slices.SortFunc(qs, func(a, b *Queue) int { return cmp.Compare(a.ID, b.ID) })
+	qs := slices.SortedFunc(maps.Values(mine), func(a, b *Queue) int { return cmp.Compare(a.ID, b.ID) })
 	return qs
 }

@@ -99,7 +99,7 @@ func (v *VHost) RestoreExchange(r DeclareExchange) error {
 	}
 	spec, _ := exchange.Find(exchange.Type(r.Type))
 	x := &Exchange{Name: r.Name, Type: spec.Type, Durable: true, AutoDelete: r.AutoDelete, Internal: r.Internal, Args: r.Args, Ignored: ignored}
-	x.alternate, x.hasAlternate = stringArg(r.Args, alternateArg)
+	x.alternate, x.hasAlternate = amqp.Lookup[string](r.Args, alternateArg)
 	if err := v.admit(x.memoryBytes()); err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func Targets(args amqp.Table) (list []Target) {
 		if a.Names == NoObject {
 			continue
 		}
-		if name, ok := stringArg(args, a.Name); ok && a.Names == AQueue {
+		if name, ok := amqp.Lookup[string](args, a.Name); ok && a.Names == AQueue {
 			list = append(list, Target{exchange.Queue, CleanName(name)})
 		} else if ok {
 			list = append(list, Target{exchange.Exchange, name})

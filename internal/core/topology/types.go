@@ -36,10 +36,6 @@ type Exchange struct {
 // caller must hold the virtual host's lock, at least for reading.
 func (x *Exchange) BindingCount() int { return x.out.n }
 
-// Alternate returns the name of the alternate exchange, which comes from the argument or
-// the policy. The caller must hold the virtual host's lock, at least for reading.
-func (x *Exchange) Alternate() (name string, ok bool) { return x.alternate, x.hasAlternate }
-
 // Routing returns the type that routes the messages. This is the exchange's own type,
 // except for an exchange that delays messages: its declaration names another type.
 func (x *Exchange) Routing() exchange.Type { return x.spec.Type }

@@ -134,9 +134,6 @@ func (v *VHost) Exchange(name string) *Exchange { return v.exchanges[name] }
 // Queue returns the queue with this name, nil if there is none.
 func (v *VHost) Queue(name string) *Queue { return v.queues[name] }
 
-// QueueByID returns the queue with this id, nil if it has been deleted.
-func (v *VHost) QueueByID(id uint64) *Queue { return v.queuesByID[id] }
-
 // FindQueue returns the queue with exactly this name, or a 404.
 func (v *VHost) FindQueue(name string) (*Queue, *amqp.Error) {
 	if q := v.queues[name]; q != nil {

@@ -1,6 +1,7 @@
 package checks
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 
@@ -70,10 +71,7 @@ func (x *examination) leadsNowhere(q *rows.Queue, exchange string) (why, mend st
 }
 
 func orAny(key, otherwise string) string {
-	if key == "" {
-		return otherwise
-	}
-	return key
+	return cmp.Or(key, otherwise)
 }
 
 // atLeastOnce checks whether the strategy at-least-once is in force.

@@ -83,20 +83,12 @@ func (x *exporter) in(vhost string, t amqp.Table) amqp.Table {
 	return append(t, amqp.Field{Key: "vhost", Value: vhost})
 }
 
-func list(texts []string) amqp.Array {
-	a := make(amqp.Array, len(texts))
-	for i, s := range texts {
-		a[i] = s
-	}
-	return a
-}
-
 func (x *exporter) users() (rows amqp.Array) {
 	limits := limitsOf(x.catalog, catalog.UserLimits)
 	for _, e := range x.catalog.Of(catalog.Users) {
 		u := catalog.UserOf(e.Value)
 		rows = append(rows, row("name", e.Name, "password_hash", base64.StdEncoding.EncodeToString(u.PasswordHash),
-			"hashing_algorithm", u.Hashing, "tags", list(u.Tags), "limits", notNil(limits[e.Name])))
+			"hashing_algorithm", u.Hashing, "tags", amqp.TextArray(u.Tags), "limits", notNil(limits[e.Name])))
 	}
 	return rows
 }
@@ -118,7 +110,7 @@ func limitsOf(c *catalog.Catalog, kind catalog.Kind) map[string]amqp.Table {
 func Metadata(c *catalog.Catalog, vhost string) amqp.Table {
 	t, _ := c.Get(catalog.Key{Kind: catalog.VHosts, Name: vhost})
 	v := catalog.VHostOf(t)
-	metadata := row("description", cmp.Or(v.Description, defaultDescription(vhost)), "tags", list(v.Tags), "default_queue_type", cmp.Or(v.DefaultQueueType, topology.Classic.String()))
+	metadata := row("description", cmp.Or(v.Description, defaultDescription(vhost)), "tags", amqp.TextArray(v.Tags), "default_queue_type", cmp.Or(v.DefaultQueueType, topology.Classic.String()))
 	if v.Protected {
 		metadata = append(metadata, amqp.Field{Key: "protected_from_deletion", Value: true})
 	}

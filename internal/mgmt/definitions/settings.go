@@ -1,6 +1,7 @@
 package definitions
 
 import (
+	"cmp"
 	"crypto/md5"
 	"crypto/sha512"
 	"encoding/base64"
@@ -289,9 +290,7 @@ func (im *importer) anyPolicy(kind catalog.Kind, vhost, name string, o *object) 
 	if im.to.Topology(vhost) == nil {
 		return im.noVHost(vhost)
 	}
-	if p.ApplyTo == "" {
-		p.ApplyTo = "all"
-	}
+	p.ApplyTo = cmp.Or(p.ApplyTo, "all")
 	checked := p
 	checked.Definition = nil
 	var unknown []string

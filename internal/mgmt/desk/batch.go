@@ -8,6 +8,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/core/deadletter"
 	"github.com/warrenmq/warren/internal/core/status"
+	"github.com/warrenmq/warren/internal/platform/clock"
 )
 
 // confirmGrace is how long a job that is stopped still waits for the confirms of its batch.
@@ -49,7 +50,7 @@ func (j *job) batch(ctx context.Context, m Mover, ids []status.MessageID) (n int
 	err = j.publish(ctx, m, batch)
 	patient, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { _ = sleep(patient, confirmGrace); cancel() })()
+	defer context.AfterFunc(ctx, func() { _ = clock.Sleep(patient, confirmGrace); cancel() })()
 	if unanswered := m.Wait(patient); unanswered != nil {
 		if patient.Err() != nil {
 			j.problem(fmt.Sprintf("the target has not confirmed all messages: up to %d may arrive there, and are also still in this queue", len(batch)))

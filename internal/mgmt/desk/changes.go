@@ -11,6 +11,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/core/deadletter"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
+	"github.com/warrenmq/warren/internal/platform/linediff"
 )
 
 const (
@@ -74,49 +75,6 @@ func linesOfBody(body []byte) []string {
 }
 
 // differences returns the lines of a that are not in b, and those of b that are not in a, in their order.
-func differences(a, b []string) (out []string) {
-	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
-		a, b = a[1:], b[1:]
-	}
-	for len(a) > 0 && len(b) > 0 && a[len(a)-1] == b[len(b)-1] {
-		a, b = a[:len(a)-1], b[:len(b)-1]
-	}
-	if len(a)*len(b) > maxCompared {
-		return append(marked(out, "- ", a), marked(nil, "+ ", b)...)
-	}
-	// same[i][j] is how many lines a[i:] and b[j:] have in common, in the same order.
-	same := make([][]int, len(a)+1)
-	for i := range same {
-		same[i] = make([]int, len(b)+1)
-	}
-	for i := len(a) - 1; i >= 0; i-- {
-		for j := len(b) - 1; j >= 0; j-- {
-			if a[i] == b[j] {
-				same[i][j] = same[i+1][j+1] + 1
-			} else {
-				same[i][j] = max(same[i+1][j], same[i][j+1])
-			}
-		}
-	}
-	i, j := 0, 0
-	for i < len(a) && j < len(b) {
-		switch {
-		case a[i] == b[j]:
-			i, j = i+1, j+1
-		case same[i+1][j] >= same[i][j+1]:
-			out = append(out, "- "+a[i])
-			i++
-		default:
-			out = append(out, "+ "+b[j])
-			j++
-		}
-	}
-	return marked(marked(out, "- ", a[i:]), "+ ", b[j:])
-}
-
-func marked(out []string, mark string, lines []string) []string {
-	for _, line := range lines {
-		out = append(out, mark+line)
-	}
-	return out
+func differences(a, b []string) []string {
+	return slices.DeleteFunc(linediff.Compare(a, b, maxCompared), func(line string) bool { return line[0] == ' ' })
 }

@@ -1,6 +1,7 @@
 package desk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -71,9 +72,7 @@ type Desk struct {
 
 // New adds the desk's paths to a router.
 func New(r *httpapi.Router, c Config) *Desk {
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Announce == nil {
 		c.Announce = func(status.Event) {}
 	}

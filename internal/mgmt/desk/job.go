@@ -15,6 +15,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
+	"github.com/warrenmq/warren/internal/platform/clock"
 )
 
 const (
@@ -225,7 +226,7 @@ func (j *job) work(ctx context.Context) error {
 		}
 		j.desk.Jobs.saveNowAndThen()
 		if j.rate > 0 {
-			if err := sleep(ctx, time.Duration(done)*time.Second/time.Duration(j.rate)-time.Since(began)); err != nil {
+			if err := clock.Sleep(ctx, time.Duration(done)*time.Second/time.Duration(j.rate)-time.Since(began)); err != nil {
 				return err
 			}
 		}
@@ -251,17 +252,6 @@ func (j *job) preview(ctx context.Context, ids []status.MessageID) error {
 	header, _ := c.Properties.Headers.Get(hdrEdited)
 	j.update(func(p *progress) { p.changes, _ = header.(string) })
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // choose selects the messages of the job from those that are ready now.

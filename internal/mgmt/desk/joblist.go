@@ -1,6 +1,7 @@
 package desk
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -48,9 +49,7 @@ type Jobs struct {
 // when that process ended are now interrupted. If the file cannot be read, the log says so, and
 // the list begins empty.
 func OpenJobs(fsys vfs.FS, path string, logger *slog.Logger) *Jobs {
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
+	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
 	s := &Jobs{fs: fsys, path: path, logger: logger}
 	list, err := jobfile.Read(fsys, path)
 	if err != nil {

@@ -121,7 +121,6 @@ func (j *job) redriven(l *deadletter.Letter, dead amqp.Table, keepsRoute bool) a
 
 // undone returns the headers that a redriven message had as a dead letter.
 func undone(h amqp.Table) amqp.Table {
-	v, _ := h.Get(deadletter.HeaderBefore)
-	before, _ := v.(amqp.Table)
+	before, _ := amqp.Lookup[amqp.Table](h, deadletter.HeaderBefore)
 	return append(deadletter.Select(h, deadletter.FromPublisher), before...)
 }

@@ -46,20 +46,11 @@ func AppendJSON(b []byte, v any) []byte {
 		return appendString(b, string(v))
 	case int:
 		return strconv.AppendInt(b, int64(v), 10)
-	case int8:
-		return strconv.AppendInt(b, int64(v), 10)
-	case int16:
-		return strconv.AppendInt(b, int64(v), 10)
-	case int32:
-		return strconv.AppendInt(b, int64(v), 10)
 	case int64:
 		return strconv.AppendInt(b, v, 10)
-	case uint8:
-		return strconv.AppendUint(b, uint64(v), 10)
-	case uint16:
-		return strconv.AppendUint(b, uint64(v), 10)
-	case uint32:
-		return strconv.AppendUint(b, uint64(v), 10)
+	case int8, uint8, int16, uint16, int32, uint32:
+		n, _ := amqp.Int(v)
+		return strconv.AppendInt(b, n, 10)
 	case uint64:
 		return strconv.AppendUint(b, v, 10)
 	case float32:

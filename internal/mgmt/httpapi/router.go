@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"github.com/warrenmq/warren/internal/auth"
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/mgmt/session"
+	"github.com/warrenmq/warren/internal/platform/clock"
 )
 
 const (
@@ -101,9 +103,7 @@ type Router struct {
 
 // New returns a Router that has only the index page.
 func New(c Config) *Router {
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	a := &Router{Config: c, routes: make(map[string][]route), pages: make(map[string]page), large: newLargePages(),
 		inFlight: make(chan struct{}, maxInFlight), heavy: make(chan struct{}, maxHeavy),
 		uploads: newTransfers(maxUploads), downloads: newTransfers(maxDownloads),
@@ -158,9 +158,7 @@ func (a *Router) Paths() []string {
 			}
 		}
 	}
-	for path := range a.pages {
-		all = append(all, path)
-	}
+	all = slices.AppendSeq(all, maps.Keys(a.pages))
 	slices.Sort(all)
 	return all
 }
@@ -355,14 +353,7 @@ func (q *Request) inPlaces(f func() error, kinds ...chan struct{}) error {
 // if the client has gone.
 func holdBack(ctx context.Context, d time.Duration, done func()) bool {
 	done()
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return clock.Sleep(ctx, d) == nil
 }
 
 // enter waits for a free place, but no longer than half of answerWithin. If it reports

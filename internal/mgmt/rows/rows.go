@@ -2,6 +2,7 @@ package rows
 
 import (
 	"encoding/json"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -26,12 +27,7 @@ type Whoami struct {
 
 // Monitors reports whether the user can see all connections.
 func (w Whoami) Monitors() bool {
-	for _, t := range w.Tags {
-		if t == "monitoring" || t == "administrator" {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(w.Tags, "monitoring") || slices.Contains(w.Tags, "administrator")
 }
 
 // tags are a list, or before RabbitMQ 3.9 a text with commas.

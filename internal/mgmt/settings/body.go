@@ -6,17 +6,6 @@ import (
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
 )
 
-// optionalText reads a text that may be missing or null.
-func optionalText(options map[string]any, name string) (string, error) {
-	switch v := options[name].(type) {
-	case nil:
-		return "", nil
-	case string:
-		return v, nil
-	}
-	return "", httpapi.BadRequest(name + " has to be a string")
-}
-
 // text reads a text that is required.
 func text(options map[string]any, name string) (string, error) {
 	if s, ok := options[name].(string); ok {
@@ -49,4 +38,12 @@ func tags(v any) (list []string, err error) {
 		return list, nil
 	}
 	return nil, httpapi.BadRequest("tags has to be a list of strings, or a string with commas between them")
+}
+
+// optionalText reads a text that may be missing or null.
+func optionalText(options map[string]any, name string) (string, error) {
+	if options[name] == nil {
+		return "", nil
+	}
+	return text(options, name)
 }

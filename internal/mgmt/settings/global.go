@@ -63,10 +63,7 @@ func (s *settings) putGlobalParameter(q *httpapi.Request) error {
 
 func (s *settings) storeGlobal(q *httpapi.Request, name string, value any) error {
 	_, there := s.Store.Catalog().Get(globalKey(name))
-	if err := s.change(q, catalog.Change{Entry: catalog.ValueEntry(globalKey(name), value)}); err != nil {
-		return err
-	}
-	return q.Done(!there)
+	return s.answer(q, !there, catalog.Change{Entry: catalog.ValueEntry(globalKey(name), value)})
 }
 
 func (s *settings) deleteGlobalParameter(q *httpapi.Request) error {
@@ -89,8 +86,5 @@ func (s *settings) putClusterName(q *httpapi.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := s.change(q, catalog.Change{Entry: catalog.ValueEntry(globalKey(catalog.ClusterNameParameter), name)}); err != nil {
-		return err
-	}
-	return q.NoContent()
+	return s.answer(q, false, catalog.Change{Entry: catalog.ValueEntry(globalKey(catalog.ClusterNameParameter), name)})
 }

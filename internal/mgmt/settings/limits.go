@@ -121,10 +121,7 @@ func (s *settings) putLimit(q *httpapi.Request, kind catalog.Kind) error {
 	if err != nil {
 		return err
 	}
-	if err := s.change(q, catalog.Change{Entry: catalog.ValueEntry(limitKey(kind, q.Params[0], q.Params[1]), n)}); err != nil {
-		return err
-	}
-	return q.NoContent()
+	return s.answer(q, false, catalog.Change{Entry: catalog.ValueEntry(limitKey(kind, q.Params[0], q.Params[1]), n)})
 }
 
 func (s *settings) deleteLimit(q *httpapi.Request, kind catalog.Kind) error {

@@ -97,10 +97,7 @@ func (s *settings) putPermission(q *httpapi.Request) error {
 		return err
 	}
 	_, there := s.Store.Catalog().Permission(q.Params[0], q.Params[1])
-	if err := s.change(q, catalog.Change{Entry: p.Entry(q.Params[0], q.Params[1])}); err != nil {
-		return err
-	}
-	return q.Done(!there)
+	return s.answer(q, !there, catalog.Change{Entry: p.Entry(q.Params[0], q.Params[1])})
 }
 
 func (s *settings) vhostAndUser(q *httpapi.Request) error {
@@ -153,10 +150,7 @@ func (s *settings) deletePermission(q *httpapi.Request) error {
 		changes = append(changes, catalog.Change{Entry: u.Entry(name)})
 	}
 	gone := catalog.Permission{}.Entry(vhost, name)
-	if err := s.change(q, append(changes, catalog.Change{Entry: gone, Delete: true})...); err != nil {
-		return err
-	}
-	return q.NoContent()
+	return s.answer(q, false, append(changes, catalog.Change{Entry: gone, Delete: true})...)
 }
 
 // appendPermissions adds the changes for the permissions in the body of a request about a

@@ -128,10 +128,7 @@ func (s *settings) storePolicy(q *httpapi.Request, kind catalog.Kind, vhost, nam
 		return s.previewPolicies(q, vhost, catalog.Change{Entry: e})
 	}
 	_, there := s.Store.Catalog().Get(e.Key)
-	if err := s.change(q, catalog.Change{Entry: e}); err != nil {
-		return err
-	}
-	return q.Done(!there)
+	return s.answer(q, !there, catalog.Change{Entry: e})
 }
 
 // checkParking refuses a parking queue that the caller may not use, or that the broker could not create.
@@ -311,10 +308,7 @@ func (s *settings) replaceVHostLimits(q *httpapi.Request, vhost string, limits m
 		}
 		changes = append(changes, catalog.Change{Entry: catalog.ValueEntry(limitKey(catalog.VHostLimits, vhost, name), n)})
 	}
-	if err := s.change(q, changes...); err != nil {
-		return err
-	}
-	return q.Done(!there)
+	return s.answer(q, !there, changes...)
 }
 
 func (s *settings) deleteParameter(q *httpapi.Request) error {

@@ -97,6 +97,14 @@ func (s *settings) change(q *httpapi.Request, changes ...catalog.Change) error {
 	return nil
 }
 
+// answer makes changes, and answers that they have created something, or only changed it.
+func (s *settings) answer(q *httpapi.Request, created bool, changes ...catalog.Change) error {
+	if err := s.change(q, changes...); err != nil {
+		return err
+	}
+	return q.Done(created)
+}
+
 func (s *settings) logChange(q *httpapi.Request, c catalog.Change) {
 	verb := "put"
 	if c.Delete {
@@ -134,8 +142,5 @@ func (s *settings) remove(q *httpapi.Request, k catalog.Key) error {
 	if _, ok := s.Store.Catalog().Get(k); !ok {
 		return httpapi.ErrNotFound()
 	}
-	if err := s.change(q, catalog.Change{Entry: catalog.Entry{Key: k}, Delete: true}); err != nil {
-		return err
-	}
-	return q.NoContent()
+	return s.answer(q, false, catalog.Change{Entry: catalog.Entry{Key: k}, Delete: true})
 }

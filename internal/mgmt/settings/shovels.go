@@ -32,8 +32,5 @@ func (s *settings) putShovel(q *httpapi.Request, vhost, name string, given any) 
 	}
 	e := catalog.ValueEntry(catalog.Key{Kind: catalog.Parameters, VHost: vhost, Name: name, Part: shovel.Component}, fields)
 	_, there := s.Store.Catalog().Get(e.Key)
-	if err := s.change(q, catalog.Change{Entry: e}); err != nil {
-		return err
-	}
-	return q.Done(!there)
+	return s.answer(q, !there, catalog.Change{Entry: e})
 }

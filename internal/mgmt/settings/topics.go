@@ -75,10 +75,7 @@ func (s *settings) putTopicPermission(q *httpapi.Request) error {
 	// As in RabbitMQ, the resource consists of all topic permissions of a user in a
 	// virtual host.
 	there := len(topicPermissionRows(s.Store.Catalog(), ofPath(q))) > 0
-	if err := s.change(q, catalog.Change{Entry: p.Entry(q.Params[0], q.Params[1], name)}); err != nil {
-		return err
-	}
-	return q.Done(!there)
+	return s.answer(q, !there, catalog.Change{Entry: p.Entry(q.Params[0], q.Params[1], name)})
 }
 
 // deleteTopicPermissions deletes a user's topic permissions in a virtual host: all of
@@ -98,8 +95,5 @@ func (s *settings) deleteTopicPermissions(q *httpapi.Request) error {
 	if !found {
 		return httpapi.ErrNotFound()
 	}
-	if err := s.change(q, changes...); err != nil {
-		return err
-	}
-	return q.NoContent()
+	return s.answer(q, false, changes...)
 }

@@ -102,10 +102,7 @@ func (s *settings) putUser(q *httpapi.Request) error {
 	if changes, err = s.appendPermissions(changes, name, options["permissions"]); err != nil {
 		return err
 	}
-	if err := s.change(q, changes...); err != nil {
-		return err
-	}
-	return q.Done(!there)
+	return s.answer(q, !there, changes...)
 }
 
 // password reads a user's password or its hash. If both are missing or empty, the user
@@ -162,8 +159,5 @@ func (s *settings) deleteUsers(q *httpapi.Request) error {
 			changes = append(changes, catalog.Change{Entry: catalog.Entry{Key: userKey(name)}, Delete: true})
 		}
 	}
-	if err := s.change(q, changes...); err != nil {
-		return err
-	}
-	return q.NoContent()
+	return s.answer(q, false, changes...)
 }

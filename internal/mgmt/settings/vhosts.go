@@ -55,10 +55,7 @@ func (s *settings) putVHost(q *httpapi.Request) error {
 		everything := catalog.Permission{Configure: ".*", Write: ".*", Read: ".*"}
 		changes = append(changes, catalog.Change{Entry: everything.Entry(name, q.Caller.Name)})
 	}
-	if err := s.change(q, changes...); err != nil {
-		return err
-	}
-	return q.Done(!there)
+	return s.answer(q, !there, changes...)
 }
 
 // queueType reads the default queue type, "" for the broker's default.

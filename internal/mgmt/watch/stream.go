@@ -118,8 +118,7 @@ func mayHear(c *httpapi.Caller, e *status.Event) bool {
 	case "connection", "channel", "consumer", "job":
 		return c.Sees(e.User, e.VHost)
 	case "vhost":
-		name, _ := e.Fields.Get("name")
-		text, _ := name.(string)
+		text := e.Fields.Text("name")
 		return c.Monitors() || c.Opens(text)
 	case "parameter", "policy":
 		return c.Policymakes() && c.Opens(e.VHost)

@@ -1,6 +1,7 @@
 package certificate
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -126,9 +127,7 @@ func Refusal(ctx context.Context, dial func(context.Context) (net.Conn, error), 
 	if config = config.Clone(); config == nil {
 		config = &tls.Config{}
 	}
-	if config.ServerName == "" {
-		config.ServerName = host
-	}
+	config.ServerName = cmp.Or(config.ServerName, host)
 	conn := tls.Client(nc, config)
 	if err = conn.Handshake(); err == nil {
 		_, err = conn.Read(make([]byte, 1))

@@ -6,7 +6,10 @@
 // name of an internal type. Go compares interfaces by their methods, so one value serves them all.
 package clock
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // Clock is a source of time.
 type Clock interface {
@@ -25,4 +28,14 @@ func (Machine) Now() time.Time { return time.Now() }
 // AfterFunc implements Clock.
 func (Machine) AfterFunc(d time.Duration, f func()) (stop func() bool) {
 	return time.AfterFunc(d, f).Stop
+}
+
+// Sleep waits for d on the machine's clock. If ctx ends first, it returns the error of ctx.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }

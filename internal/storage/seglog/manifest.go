@@ -171,17 +171,7 @@ func (m *manifest) names(number uint32) bool {
 // writeManifest replaces the manifest. The new one is durable when it returns.
 func writeManifest(fsys vfs.FS, dir string, m *manifest) error {
 	name := filepath.Join(dir, manifestNewName)
-	f, err := fsys.Create(name)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(m.encode(), 0)
-	if err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
+	err := vfs.WriteFile(fsys, name, m.encode())
 	if err == nil {
 		err = fsys.Rename(name, filepath.Join(dir, manifestName))
 	}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"encoding/binary"
 	"log/slog"
 	"path/filepath"
@@ -86,10 +87,7 @@ func (d *Disk) tidyBlobs() {
 			s.fs.Remove(filepath.Join(s.dir, name)) // if it stays, the next start tries again
 		}
 	}
-	logger := d.cfg.Logger
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
+	logger := cmp.Or(d.cfg.Logger, slog.New(slog.DiscardHandler))
 	for id, b := range s.byID {
 		if !there[id] && b.refs > 0 {
 			logger.Error("a file with the body of a message is missing; the message will be set aside", "file", blobName(id), "references", b.refs)

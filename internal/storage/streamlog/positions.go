@@ -80,15 +80,7 @@ func WritePositions(fsys vfs.FS, dir string, positions map[string]uint64) error 
 		return err
 	}
 	name := filepath.Join(dir, positionsFile)
-	f, err := fsys.Create(name + ".new")
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(appendPositions(nil, positions), 0)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
+	if err := vfs.WriteFile(fsys, name+".new", appendPositions(nil, positions)); err != nil {
 		return err
 	}
 	return errors.Join(fsys.Rename(name+".new", name), fsys.SyncDir(dir))

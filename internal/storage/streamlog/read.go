@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
 	"sort"
 
 	"github.com/warrenmq/warren/internal/storage/vfs"
@@ -84,12 +85,7 @@ func (l *Log) find(offset uint64) (*segment, *place, error) {
 func (l *Log) has(s *segment) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, x := range l.segments {
-		if x == s {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(l.segments, s)
 }
 
 // index reads the headers of a segment's chunks. They end where the next segment begins. It

@@ -14,6 +14,7 @@ package boltstore
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -56,10 +57,7 @@ type Options struct {
 // New returns the store in a bucket of db, and creates the bucket if it is missing. The caller
 // closes db when the store is no longer in use.
 func New(db *bbolt.DB, o Options) (*Store, error) {
-	s := &Store{db: db, bucket: []byte("warren.dedup"), now: o.Now}
-	if o.Bucket != "" {
-		s.bucket = []byte(o.Bucket)
-	}
+	s := &Store{db: db, bucket: []byte(cmp.Or(o.Bucket, "warren.dedup")), now: o.Now}
 	if s.now == nil {
 		s.now = time.Now
 	}

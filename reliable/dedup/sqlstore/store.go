@@ -17,6 +17,7 @@
 package sqlstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"database/sql"
@@ -70,15 +71,11 @@ type Options struct {
 // The caller closes the database.
 func New(db *sql.DB, d dialect.Dialect, o Options) (*Store, error) {
 	s := &Store{db: db, dialect: d, table: o.Table, now: o.Now, lockTimeout: o.LockTimeout}
-	if s.table == "" {
-		s.table = "warren_dedup"
-	}
+	s.table = cmp.Or(s.table, "warren_dedup")
 	if err := dialect.Check(d, s.table); err != nil {
 		return nil, err
 	}
-	if s.lockTimeout == 0 {
-		s.lockTimeout = defaultLockTimeout
-	}
+	s.lockTimeout = cmp.Or(s.lockTimeout, defaultLockTimeout)
 	if s.lockTimeout < time.Millisecond || s.lockTimeout > time.Hour {
 		return nil, fmt.Errorf("a lock timeout of %v: from 1 ms to 1 h", s.lockTimeout)
 	}
@@ -171,18 +168,22 @@ type runner interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
+// affected returns how many rows a statement has changed.
+func affected(result sql.Result, err error) (int64, error) {
+	if err != nil {
+		return 0, err
+	}
+	return result.RowsAffected()
+}
+
 // begin runs the statement that claims the row. If that fails, it finds out why.
 func (s *Store) begin(ctx context.Context, db runner, take string, key dedup.Key, attempt dedup.Attempt, life dedup.Lifetimes) (dedup.Claim, error) {
 	c := dedup.Claim{Key: key, Attempt: attempt, Status: dedup.Acquired, Token: rand.Text(), Life: life}
 	consumer, id := dialect.Text(key.Consumer), dialect.Text(key.ID)
 	for range beginTries {
 		asked := s.local()
-		result, err := db.ExecContext(ctx, take, s.micros(), consumer, id,
-			attempt.Generation, attempt.Number, c.Token, life.Lease.Microseconds(), life.Keep.Microseconds())
-		if err != nil {
-			return c, err
-		}
-		n, err := result.RowsAffected()
+		n, err := affected(db.ExecContext(ctx, take, s.micros(), consumer, id,
+			attempt.Generation, attempt.Number, c.Token, life.Lease.Microseconds(), life.Keep.Microseconds()))
 		if err != nil {
 			return c, err
 		}
@@ -236,11 +237,7 @@ func (s *Store) change(ctx context.Context, statement string, c dedup.Claim, arg
 		return dedup.ErrLost
 	}
 	args = append([]any{s.micros(), dialect.Text(c.Key.Consumer), dialect.Text(c.Key.ID), c.Token, c.Life.Keep.Microseconds()}, args...)
-	result, err := s.db.ExecContext(ctx, statement, args...)
-	if err != nil {
-		return s.wrap(err)
-	}
-	n, err := result.RowsAffected()
+	n, err := affected(s.db.ExecContext(ctx, statement, args...))
 	if err != nil {
 		return s.wrap(err)
 	}
@@ -263,11 +260,7 @@ func (s *Store) purgeNowAndThen(ctx context.Context) error {
 // often enough. Call it yourself if you use only BeginTx, or after the last consumer has stopped
 // for good.
 func (s *Store) Purge(ctx context.Context) (rows int, err error) {
-	result, err := s.db.ExecContext(ctx, s.sql.purge, s.micros(), purgeRows)
-	if err != nil {
-		return 0, s.wrap(err)
-	}
-	n, err := result.RowsAffected()
+	n, err := affected(s.db.ExecContext(ctx, s.sql.purge, s.micros(), purgeRows))
 	if err != nil {
 		return 0, s.wrap(err)
 	}

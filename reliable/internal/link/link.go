@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/internal/platform/clock"
 )
 
 // ErrClosed is returned to callers that wait for a connection after Close.
@@ -192,10 +195,8 @@ func (l *Link) watch(ctx context.Context, conn *Conn) error {
 func (l *Link) reconnect(ctx context.Context, old *Conn) *Conn {
 	old.raw.Conn.Close() // after some failures the client leaves it open
 	for attempt := 0; ; attempt++ {
-		select {
-		case <-ctx.Done():
+		if clock.Sleep(ctx, l.config.Pause(attempt)) != nil {
 			return nil
-		case <-time.After(l.config.Pause(attempt)):
 		}
 		conn, err := l.connect(ctx, old.Epoch+1)
 		if err == nil {
@@ -257,17 +258,9 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	if c.ConnectTimeout == 0 {
-		c.ConnectTimeout = 10 * time.Second
-	}
-	if c.MinPause == 0 {
-		c.MinPause = 100 * time.Millisecond
-	}
-	if c.MaxPause == 0 {
-		c.MaxPause = 10 * time.Second
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, 10*time.Second)
+	c.MinPause = cmp.Or(c.MinPause, 100*time.Millisecond)
+	c.MaxPause = cmp.Or(c.MaxPause, 10*time.Second)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/warrenmq/warren/internal/platform/clock"
 	"github.com/warrenmq/warren/reliable/dialect"
 )
 
@@ -98,9 +99,7 @@ func Create(ctx context.Context, db *sql.DB, d dialect.Dialect, parts []Part) er
 			}
 		}
 		if d.Busy(failed) {
-			select {
-			case <-time.After(min(wait, maxPause) + rand.N(firstWait)):
-			case <-ctx.Done():
+			if clock.Sleep(ctx, min(wait, maxPause)+rand.N(firstWait)) != nil {
 				return fmt.Errorf("%w: %w", context.Cause(ctx), failed)
 			}
 		}

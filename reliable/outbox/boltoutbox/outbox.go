@@ -13,6 +13,7 @@ package boltoutbox
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -63,13 +64,8 @@ var (
 // New returns the outbox in a bucket of db, and creates the bucket if it is missing. The caller
 // closes db.
 func New(db *bbolt.DB, o Options) (*Outbox, error) {
-	b := &Outbox{db: db, bucket: []byte("warren.outbox"), batchTimeout: o.BatchTimeout, now: o.Now}
-	if o.Bucket != "" {
-		b.bucket = []byte(o.Bucket)
-	}
-	if b.batchTimeout == 0 {
-		b.batchTimeout = defaultBatchTimeout
-	}
+	b := &Outbox{db: db, bucket: []byte(cmp.Or(o.Bucket, "warren.outbox")), batchTimeout: o.BatchTimeout, now: o.Now}
+	b.batchTimeout = cmp.Or(b.batchTimeout, defaultBatchTimeout)
 	if b.batchTimeout < 10*time.Millisecond || b.batchTimeout > time.Hour {
 		return nil, fmt.Errorf("a batch timeout of %v: from 10 ms to 1 h", b.batchTimeout)
 	}

@@ -87,15 +87,7 @@ func Write(fsys vfs.FS, path string, jobs []Job) error {
 		return err
 	}
 	part := path + ".new"
-	f, err := fsys.Create(part)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(data, 0)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
+	if err = vfs.WriteFile(fsys, part, data); err == nil {
 		err = fsys.Rename(part, path)
 	}
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
+	"github.com/warrenmq/warren/internal/platform/clock"
 	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
@@ -61,9 +62,7 @@ func (v *vault) Lock(ctx context.Context) error {
 		if !errors.Is(err, vfs.ErrLocked) || try == lockTries {
 			return err
 		}
-		select {
-		case <-time.After(mrand.N(lockPause)):
-		case <-ctx.Done():
+		if clock.Sleep(ctx, mrand.N(lockPause)) != nil {
 			return ctx.Err()
 		}
 	}
