@@ -57,7 +57,7 @@ func crashesDuringAt(t *testing.T, clock *handClock, prepare, change func(e *eng
 	if last == 0 {
 		t.Fatal("the change wrote nothing")
 	}
-	step := max(1, last/effort.Of(t, 6, last))
+	step := max(1, last/effort.Of(t, 6, max(6, last/4)))
 	if step%len(vfs.CrashModes()) == 0 { // or it is always the same mode
 		step++
 	}

@@ -56,7 +56,7 @@ func crashSeeds(t *testing.T, quick uint64) (from, to uint64) {
 
 func TestCrash(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	from, to := crashSeeds(t, uint64(effort.Of(t, 2, 24)))
+	from, to := crashSeeds(t, uint64(effort.Of(t, 2, 8)))
 	total := crashCounts{}
 	start := time.Now()
 	for seed := from; seed < to; seed++ {

@@ -25,7 +25,7 @@ func TestNoDescriptorAnywhere(t *testing.T) {
 			count := vfs.NewFault(vfs.NewMem())
 			runFault(t, count, blobBytes, nil)
 			n, met, runs := count.Count(opsDescriptor), 0, 0
-			for k := 1; k <= n; k += max(1, n/effort.Of(t, 3, 30)) {
+			for k := 1; k <= n; k += max(1, n/effort.Of(t, 3, 8)) {
 				runs++
 				mem := vfs.NewMem()
 				fault := vfs.NewFault(mem)

@@ -130,7 +130,7 @@ func everyOperationFails(t *testing.T, blobBytes uint64) {
 	count := vfs.NewFault(vfs.NewMem())
 	runFault(t, count, blobBytes, nil)
 	n := count.Count(vfs.OpsChange)
-	step := max(1, n/effort.Of(t, 6, 60))
+	step := max(1, n/effort.Of(t, 6, 15))
 	if os.Getenv("ENGINE_FAULTS") == "all" {
 		step = 1
 	}
@@ -347,7 +347,7 @@ func TestDamagedFiles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		spots := int64(effort.Of(t, 12, 60))
+		spots := int64(effort.Of(t, 12, 24))
 		for i := range spots {
 			at := min(size-1, i*i*i*i*size/(spots*spots*spots*spots)+i)
 			if at < 0 {

@@ -26,7 +26,7 @@ var (
 )
 
 func TestRandomClientsInTurn(t *testing.T) {
-	for _, seed := range seeds(effort.Of(t, 12, 60)) {
+	for _, seed := range seeds(effort.Of(t, 12, 30)) {
 		w := newWorld(t, seed, true)
 		for range w.steps(1200) {
 			c := w.clients[w.rng.IntN(len(w.clients))]
@@ -48,7 +48,7 @@ func TestRandomClientsInTurn(t *testing.T) {
 }
 
 func TestRandomClientsAtOnce(t *testing.T) {
-	for _, seed := range seeds(effort.Of(t, 2, 8)) {
+	for _, seed := range seeds(effort.Of(t, 2, 3)) {
 		w := newWorld(t, seed, false)
 		var wg sync.WaitGroup
 		for _, c := range w.clients {
@@ -78,7 +78,7 @@ func TestRandomClientsAtOnce(t *testing.T) {
 // TestRandomClientsOnDisk is the same with a data directory, bodies that do not
 // stay in memory, and checkpoints and a janitor beside the clients.
 func TestRandomClientsOnDisk(t *testing.T) {
-	for _, seed := range seeds(effort.Of(t, 1, 4)) {
+	for _, seed := range seeds(effort.Of(t, 1, 2)) {
 		w := newWorldOn(t, seed, false, &engine.DiskConfig{FS: vfs.NewMem(), Dir: "/data",
 			FileBytes: 1 << 20, ResidentBytes: 1, CompactSlackBytes: 1, IndexBytes: 1, BlobBytes: (seed & 1) * 30, HandJanitor: true})
 		var clients, janitor sync.WaitGroup

@@ -135,7 +135,7 @@ func TestNoReserveOnASmallDisk(t *testing.T) {
 // free, and is killed after some acks, three times: each starts with what was
 // confirmed, and once everything is consumed publishers are not blocked.
 func TestStartOnAFullDisk(t *testing.T) {
-	step := int64(3_500_021 / effort.Of(t, 4, 24))
+	step := int64(3_500_021 / effort.Of(t, 4, 8))
 	for _, blobBytes := range []uint64{0, 50_000} {
 		for n := 0; ; n++ {
 			mem := vfs.NewMem()

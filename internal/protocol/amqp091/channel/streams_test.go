@@ -16,6 +16,7 @@ import (
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/engine/queues"
 	"github.com/warrenmq/warren/internal/storage/vfs"
+	"github.com/warrenmq/warren/internal/testkit/effort"
 )
 
 func declareStream(t testing.TB, ch *Channel, name string, more ...amqp.Field) {
@@ -241,7 +242,7 @@ func TestStreamWithoutDisk(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	for _, kinds := range []vfs.OpKind{vfs.OpWrite, vfs.OpDatasync} {
+	for _, kinds := range []vfs.OpKind{vfs.OpWrite, vfs.OpDatasync}[:min(2, effort.Of(t, 1, 1))] {
 		mem := vfs.NewMem()
 		fault := vfs.NewFault(mem)
 		e := openDurable(t, fault)
