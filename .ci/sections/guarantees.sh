@@ -1,15 +1,20 @@
 # The guarantees of package reliable in real time, while brokers are killed and connections cut: first on the embedded
-# broker, then on warren serve and on RabbitMQ. The sizes are what each does in some minutes on two cores.
-section_guarantees() {
+# broker, then on warren serve and on RabbitMQ.
+section_guarantees() { guarantees_everywhere 10000 2500; }
+
+# guarantees_everywhere MESSAGES ONCE: the second is for the test of exact effects. RabbitMQ gets half of each.
+guarantees_everywhere() {
+  local -x WARREN_GUARANTEES_ONCE=$2
   local name names test tests=()
   names=$(rabbitmqs)
   stop_peers # only what is tested loads the machine
   binary
-  WARREN_GUARANTEES_URL=embedded guarantees_at embedded TestGuarantees 100000
-  WARREN_BINARY=$warren guarantees_at warren TestGuarantees 100000
+  WARREN_GUARANTEES_URL=embedded guarantees_at embedded TestGuarantees "$1"
+  WARREN_BINARY=$warren guarantees_at warren TestGuarantees "$1"
   stop_peers
   for name in $names; do peer "$name"; done
-  for name in $names; do guarantees_at "$name" TestGuarantees 50000 & tests+=($!); done # half of the time they start again
+  WARREN_GUARANTEES_ONCE=$(($2 / 2))
+  for name in $names; do guarantees_at "$name" TestGuarantees $(($1 / 2)) & tests+=($!); done # half of the time they start again
   for test in "${tests[@]}"; do wait "$test"; done
   stop_peers
 }

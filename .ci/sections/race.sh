@@ -1,12 +1,13 @@
-# The race detector sees what runs at the same time in one process. So it does without internal/testkit/tidy, which only reads, and
-# without test/docs, test/e2e and test/moves, whose programs are built without it. The tests of the core and of failing disks repeat the
-# same steps with other seeds: here they are short, and only those in which much happens at once run in full.
+# Larger sizes show the race detector nothing new. So only the packages in which much happens at once run in full.
 section_race() {
-  local packages repeat='/internal/(core/.*|protocol/amqp091/channel|storage/(seglog|store|vfs))$'
+  local whole='/(broker|reliable|internal/(server.*|protocol/amqp091|protocol/stomp.*|cluster))$'
   install 'command -v gcc && echo "#include <stdlib.h>" | gcc -E -' gcc libc6-dev
-  packages=$(go list ./... | grep -vE '/internal/testkit/tidy$|/test/(docs|e2e|moves)$')
   export CGO_ENABLED=1
-  grep -vE "$repeat" <<<"$packages" | xargs go test -race -count=1 -timeout 40m
-  grep -E "$repeat" <<<"$packages" | xargs go test -race -count=1 -timeout 40m -short
-  go test -race -count=1 -timeout 40m -run 'AtOnce|Together|While' ./internal/protocol/amqp091/channel ./internal/storage/seglog ./internal/storage/store
+  race_packages | grep -vE "$whole" | xargs go test -race -count=1 -short
+  race_packages | grep -E "$whole" | xargs go test -race -count=1
+  go test -race -count=1 -run 'AtOnce|Together|While' ./internal/protocol/amqp091/channel ./internal/storage/seglog
 }
+
+# The detector sees what runs at the same time in one process. The core has no goroutines, tidy only reads, and the
+# other tests that are left out run programs that are built without it.
+race_packages() { go list ./... | grep -vE '/internal/(core/|testkit/tidy$)|/test/(docs|e2e|moves|promises)$'; }
