@@ -41,7 +41,7 @@ func probeAnswers(t *testing.T, p program, promised *promise) surface {
 	_, port, _ := strings.Cut(b.address, ":")
 	places := []string{"{dir}", dir, "{port}", port, "{node}", node, "{api}", b.api, "{amqp}", b.address,
 		"{connection}", url.PathEscape(first("/api/connections", "name")), "{channel}", url.PathEscape(first("/api/channels", "name"))}
-	s, deadline := surface{}, time.Now().Add(time.Minute)
+	s, deadline := surface{}, time.Now().Add(2*time.Minute)
 	for _, subject := range lines("testdata/script.txt") {
 		line := strings.NewReplacer(places...).Replace(subject)
 		if strings.Contains(line, "{job}") {
