@@ -42,13 +42,15 @@ type Broker struct {
 	// certificates hold the files of all listeners with TLS. unwatch stops the goroutine that
 	// checks them for changes; watching is closed when it has returned.
 	certificates certificates
-	unwatch      context.CancelFunc
+	unwatch      *context.CancelFunc // a pointer, like mechanisms
 	watching     chan struct{}
 
 	once   sync.Once
 	done   chan struct{}
 	failed chan struct{} // closed when the data directory has failed
 }
+
+var _ map[Broker]bool // programs may rely on Broker being comparable
 
 // Open starts a broker. If the Config is invalid, the error says which field is wrong. Other errors
 // come from opening the data directory or from importing the definitions file.

@@ -217,14 +217,14 @@ func (b *Broker) startWatching() {
 	b.watching = make(chan struct{})
 	if b.certificates.soonest() == nil {
 		close(b.watching)
-		b.unwatch = func() {}
+		b.unwatch = new(context.CancelFunc(func() {}))
 		return
 	}
 	if b.tls.ClientCAFile != "" && b.tls.ClientCertificates == ClientNone && b.tls.ManagementClientCertificates == ClientNone {
 		b.logger.Info("the authority for clients' certificates is not used: clients are not asked for a certificate", "file", b.tls.ClientCAFile)
 	}
-	var ctx context.Context
-	ctx, b.unwatch = context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.Background())
+	b.unwatch = &cancel
 	go func() {
 		defer close(b.watching)
 		b.watchCertificates(ctx)
@@ -232,7 +232,7 @@ func (b *Broker) startWatching() {
 }
 
 func (b *Broker) stopWatching() {
-	b.unwatch()
+	(*b.unwatch)()
 	<-b.watching
 }
 
