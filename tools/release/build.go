@@ -29,8 +29,10 @@ type release struct {
 	time    time.Time // of the commit: every time in the output
 	notices []byte    // licences of everything in the binaries
 	share   []file    // what all archives and packages contain besides the binary
-	modules modules
-	shells  []string // architectures for which the image has busybox
+
+	documents []file // the part of share that is README.md and what it leads to
+	modules   modules
+	shells    []string // architectures for which the image has busybox
 }
 
 // binary is the program for one platform.

@@ -88,9 +88,11 @@ func (r *release) packageFiles(b *binary, format string) (files.Contents, error)
 		"/usr/lib/systemd/system/warren.service":           []byte(unit),
 		"/usr/share/bash-completion/completions/warren":    r.shared("completions/warren.bash"),
 		"/usr/share/fish/vendor_completions.d/warren.fish": r.shared("completions/warren.fish"),
-		zsh:                                  r.shared("completions/warren.zsh"),
-		"/usr/share/doc/warren/copyright":    append(bytes.Clone(r.shared("LICENSE")), r.notices...),
-		"/usr/share/doc/warren/CHANGELOG.md": r.shared("CHANGELOG.md"),
+		zsh:                               r.shared("completions/warren.zsh"),
+		"/usr/share/doc/warren/copyright": append(bytes.Clone(r.shared("LICENSE")), r.notices...),
+	}
+	for _, f := range r.documents {
+		texts["/usr/share/doc/warren/"+f.name] = f.data
 	}
 	for _, f := range r.share {
 		if strings.HasPrefix(f.name, "man/") {

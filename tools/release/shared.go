@@ -20,13 +20,12 @@ const (
 // makeShared collects what archives and packages contain besides the binary: documents, the
 // manual pages and the completions, which are made from the commands.
 func (r *release) makeShared() error {
-	for _, name := range []string{"LICENSE", "README.md", "CHANGELOG.md", "docs/" + serviceFile} {
-		data, err := os.ReadFile(filepath.Join(r.source, name))
-		if err != nil {
-			return err
-		}
-		r.share = append(r.share, file{name: filepath.Base(name), mode: 0o644, data: data})
+	documents, err := readPages(os.DirFS(r.source))
+	if err != nil {
+		return err
 	}
+	r.documents, r.share = documents, slices.Clone(documents)
+	r.share = append(r.share, file{name: serviceFile, mode: 0o644, data: r.shared("docs/" + serviceFile)})
 	r.share = append(r.share, file{name: noticesFile, mode: 0o644, data: r.notices})
 	pages, err := r.manual()
 	if err != nil {
