@@ -9,7 +9,7 @@ set -euo pipefail
 
 # Those that mostly wait run beside the others, which go one after the other.
 beside=(java-heartbeats celery)
-all=(java-heartbeats celery amqp091-go pika seed java spring amqplib bunny php-amqplib rabbitmq-c)
+all=(java-heartbeats celery amqp091-go pika pika-basics java spring amqplib bunny php-amqplib rabbitmq-c)
 [ -n "${WITHOUT_PLUGINS:-}" ] || all+=(scheduling)
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cache=${WARREN_CACHE:-$HOME/.cache/warren-interop}
@@ -72,8 +72,8 @@ run_pika() { "$cache/python/bin/python" "$here/python/client.py"; }
 install_celery() { install_pika; }
 run_celery() { "$cache/python/bin/python" "$here/python/tasks.py"; }
 
-install_seed() { install_pika; }
-run_seed() { "$cache/python/bin/python" "$here/seed.py"; }
+install_pika_basics() { install_pika; }
+run_pika_basics() { "$cache/python/bin/python" "$here/basics.py"; }
 
 install_scheduling() { install_pika; }
 run_scheduling() { "$cache/python/bin/python" "$here/python/scheduling.py"; }

@@ -1,4 +1,4 @@
-"""The steps of the lesson this project grew from, with the Python client pika.
+"""The first steps of every program, with the Python client pika.
 
 Reads AMQP_URL; declares a durable queue, publishes one JSON message, takes it with basic_get without
 automatic acknowledgement, checks it and acknowledges it. Exits 0 only if each step did what it says.
@@ -22,8 +22,8 @@ def step(name, ok, detail=""):
 def main():
     url = os.getenv("AMQP_URL")
     if not url:
-        sys.exit("seed: set AMQP_URL, for example amqp://guest:guest@localhost:5672/")
-    queue = "interop.seed." + uuid.uuid4().hex[:8]
+        sys.exit("pika-basics: set AMQP_URL, for example amqp://guest:guest@localhost:5672/")
+    queue = "interop.basics." + uuid.uuid4().hex[:8]
     order = {"id": "m1", "payload": "hello"}
 
     connection = pika.BlockingConnection(pika.URLParameters(url))
