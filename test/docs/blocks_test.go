@@ -1,5 +1,4 @@
-// Package docs checks what the documentation says: README.md, docs/*.md, the
-// tutorial, and their Chinese versions.
+// Package docs checks what the documentation says: the READMEs and every page below docs.
 //
 // A page's code blocks are checked by their language:
 //
@@ -7,7 +6,10 @@
 //	sh background         is a broker that runs until the next such block, or to the end of the page
 //	sh not-run: REASON    is not run
 //	console               is run command by command ("$ ..."), and must print what follows each;
-//	                      "…" stands for any text within a line, or alone for any lines
+//	                      "…" stands for any text within a line, or alone for any lines;
+//	                      a command "NAME=VALUE" sets a variable for the rest of the page
+//	console stopped       the same, after the page's broker has been stopped
+//	console until-interrupted  is one command that does not end; it is stopped when it has printed what follows
 //	console python        the same, for programs in Python, of their standard output alone: run with the page's broker
 //	                      if WARREN_DOCS_PYTHON is a Python that has pika, and without a broker by TestPythonWithoutBroker
 //	toml NAME             is written to the page's folder and must be a configuration that serve accepts
@@ -17,7 +19,7 @@
 //	text                  is not checked
 //
 // Any other block is an error, so that no command escapes by its label. Pages run
-// one after the other, each in a folder of its own (READMEs and the tutorial in the
+// side by side, each in a folder of its own (READMEs and the tutorial in the
 // repository's), with the built binary first in PATH. Ports 5672 and
 // 15672 in a page, and with TLS 5671 and 15671, stand for free ports.
 //
@@ -52,9 +54,9 @@ type block struct {
 // pages are the files whose blocks are checked, by their paths in the repository.
 func pages(t *testing.T) (list []string) {
 	t.Helper()
-	for _, pattern := range []string{"README*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md"} {
+	for _, pattern := range []string{"README*.md", "docs/*/*.md", "docs/*/*/*.md"} {
 		found, err := filepath.Glob(filepath.Join(root, pattern))
-		if err != nil {
+		if err != nil || len(found) == 0 {
 			t.Fatalf("no pages found for %s: %v", pattern, err)
 		}
 		for _, file := range found {

@@ -24,11 +24,11 @@ func TestOwnCalls(t *testing.T) {
 		listed[m[1]+" "+regexp.MustCompile(`\b[A-Z]+\b`).ReplaceAllString(m[2], "*")] = true
 	}
 	var examples []string
-	for _, m := range regexp.MustCompile(`(?m)^\$ .*curl (.*)/api/([^?'" \n]+)(.*)$`).FindAllStringSubmatch(text, -1) {
+	for _, m := range regexp.MustCompile(`(?m)^\$ .*curl (.*?)/api/([^?'" \n]+)(.*)$`).FindAllStringSubmatch(text, -1) {
 		method := "GET"
 		if _, given, ok := strings.Cut(m[1], "-X "); ok {
 			method, _, _ = strings.Cut(given, " ")
-		} else if strings.Contains(m[3], " -d ") {
+		} else if strings.Contains(m[3], " -d '{") {
 			method = "POST"
 		}
 		examples = append(examples, method+" "+m[2])
@@ -75,7 +75,7 @@ func ownCalls(t *testing.T) (calls []string) {
 	if err := json.Unmarshal(read(t, b, "/api/openapi.json"), &described); err != nil {
 		t.Fatal(err)
 	}
-	// docs/management.md, docs/run/monitoring.md and docs/policies.md explain what begins like this.
+	// What begins like this is behind a command or the web page, and is explained there.
 	elsewhere := []string{"/livez", "/readyz", "session", "config/", "warren/", "policies/", "cluster"}
 	parameter := regexp.MustCompile(`\{\w+\}`)
 	found := map[string]bool{}

@@ -1,22 +1,22 @@
 package docs
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/warrenmq/warren/internal/testkit/port"
 )
 
 // pythonVariable names a Python that has pika. Without it what needs pika is left out.
@@ -41,34 +41,45 @@ func TestPages(t *testing.T) {
 	if _, err := exec.LookPath("sh"); err != nil {
 		t.Skip("there is no sh here")
 	}
+	t.Parallel()
 	bin := t.TempDir()
 	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", filepath.Join(bin, "warren"), "./cmd/warren")
-	build.Dir = root
+	build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=0") // as test/e2e builds it, for the cache
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
-	ran, originals, pagesRun := 0, 0, 0
-	for _, file := range pages(t) {
-		if original(file) != "" {
-			continue // see TestTranslations
+	originals := slices.DeleteFunc(pages(t), func(file string) bool { return original(file) != "" }) // see TestTranslations
+	var ran, pagesRun atomic.Int64
+	sideBySide(t, originals, func(t *testing.T, file string) {
+		list, err := blocks(readFile(t, filepath.Join(root, file)))
+		if err != nil {
+			t.Fatal(err)
 		}
-		originals++
-		t.Run(file, func(t *testing.T) {
-			list, err := blocks(readFile(t, filepath.Join(root, file)))
-			if err != nil {
-				t.Fatal(err)
-			}
-			p := newPage(t, bin, file)
-			defer p.stop()
-			pagesRun++
-			for _, b := range list {
-				ran += p.check(b)
-			}
+		p := newPage(t, bin, file)
+		defer p.stop()
+		pagesRun.Add(1)
+		for _, b := range list {
+			ran.Add(int64(p.check(b)))
+		}
+	})
+	if int(pagesRun.Load()) == len(originals) && ran.Load() < 150 { // not if -run chose some
+		t.Errorf("only %d commands on %d pages were run: are the blocks still found?", ran.Load(), len(originals))
+	}
+}
+
+// sideBySide runs a subtest for each name, several at a time, and waits for them. They mostly wait for
+// other processes, so t.Parallel, which runs one for each processor, would leave the machine idle.
+func sideBySide(t *testing.T, names []string, test func(t *testing.T, name string)) {
+	var all sync.WaitGroup
+	running := make(chan struct{}, 6)
+	for _, name := range names {
+		running <- struct{}{}
+		all.Go(func() {
+			defer func() { <-running }()
+			t.Run(name, func(t *testing.T) { test(t, name) })
 		})
 	}
-	if pagesRun == originals && ran < 20 { // not if -run chose some
-		t.Errorf("only %d commands on %d pages were run: are the blocks still found?", ran, pagesRun)
-	}
+	all.Wait()
 }
 
 // page is one page being run. Its methods belong to the test's goroutine.
@@ -80,8 +91,7 @@ type page struct {
 	port   string
 	api    string    // port of the management API
 	tls    [2]string // ports of both with TLS
-	broker *exec.Cmd
-	output *buffer // of broker
+	broker *process
 }
 
 func newPage(t *testing.T, bin, file string) *page {
@@ -96,36 +106,17 @@ func newPage(t *testing.T, bin, file string) *page {
 		}
 	}
 	p.port, p.api, p.tls = freePort(t), freePort(t), [2]string{freePort(t), freePort(t)}
-	p.env = append(p.env, "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"), "GOBIN="+bin,
-		"WARREN_LISTEN=127.0.0.1:"+p.port, "WARREN_DATA="+filepath.Join(scratch, "warren-data"))
+	installed := filepath.Join(scratch, "bin") // not bin: other pages are running what is there
+	path := strings.Join([]string{installed, bin, os.Getenv("PATH")}, string(os.PathListSeparator))
+	p.env = append(p.env, "PATH="+path, "GOBIN="+installed, "WARREN_DATA="+filepath.Join(scratch, "warren-data"),
+		"WARREN_LISTEN=127.0.0.1:"+p.port, "WARREN_MANAGEMENT=127.0.0.1:"+p.api)
 	return p
 }
 
-// freePort returns a port on which the commands of a page may listen until the test ends. Systems
-// choose ports from 32768 on, so no other program gets it by chance. A UDP socket with the same
-// number keeps other tests from choosing it, too.
+// freePort returns a port on which the commands of a page may listen until the test ends.
 func freePort(t *testing.T) string {
-	t.Helper()
-	const first, ports = 21000, 4000
-	var err error
-	for range 100 {
-		addr := "127.0.0.1:" + strconv.Itoa(first+rand.IntN(ports))
-		var reserved net.PacketConn
-		if reserved, err = net.ListenPacket("udp", addr); err != nil {
-			continue
-		}
-		var l net.Listener
-		if l, err = net.Listen("tcp", addr); err != nil {
-			reserved.Close()
-			continue
-		}
-		l.Close()
-		t.Cleanup(func() { reserved.Close() })
-		_, port, _ := net.SplitHostPort(addr)
-		return port
-	}
-	t.Fatal("no port is free: ", err)
-	return ""
+	_, number, _ := strings.Cut(port.Reserve(t), ":")
+	return number
 }
 
 // check checks one block and returns how many commands it ran.
@@ -152,21 +143,16 @@ func (p *page) check(b block) (ran int) {
 		}
 	case b.lang == "console" && b.info == "python" && os.Getenv(pythonVariable) == "":
 		return 0
-	case b.lang == "console" && (b.info == "" || b.info == "python"):
+	case b.lang == "console" && slices.Contains([]string{"", "python", "stopped", "until-interrupted"}, b.info):
 		list, err := steps(b.text)
 		if err != nil {
 			fail("%v", err)
 		}
+		if b.info == "stopped" {
+			p.stop()
+		}
 		for _, s := range list {
-			if b.info == "python" {
-				if got := p.runPython(withPython(p.withPort(s.command)), ""); !matches(s.want, got) {
-					fail("$ %s\nprinted:\n%s\nthe page says:\n%s", s.command, got, s.want)
-				}
-				continue
-			}
-			got, err := p.run(s.command)
-			var exit *exec.ExitError
-			if err != nil && !errors.As(err, &exit) || !matches(s.want, got) {
+			if got, err := p.step(b.info, s); err != nil || !matches(s.want, got) {
 				fail("$ %s\nprinted (%v):\n%s\nthe page says:\n%s", s.command, err, got, s.want)
 			}
 		}
@@ -189,6 +175,30 @@ func (p *page) check(b block) (ran int) {
 		fail("a block of kind %q is not checked: see the kinds in blocks_test.go", strings.TrimSpace(b.lang+" "+b.info))
 	}
 	return 0
+}
+
+// step runs one command of a console block of that kind. A page may show a command that fails, so an exit
+// status is no error.
+func (p *page) step(kind string, s step) (string, error) {
+	switch kind {
+	case "python":
+		return p.runPython(withPython(p.withPort(s.command)), ""), nil
+	case "until-interrupted":
+		running := p.spawn(s.command, p.environment())
+		defer running.end(syscall.SIGKILL)
+		running.await(func(out string) bool { return matches(s.want, out) })
+		return running.output.String(), nil
+	}
+	if m := regexp.MustCompile(`^(\w+)=(\S+|\$\(.*\))$`).FindStringSubmatch(s.command); m != nil {
+		value, err := p.run(s.command + `; printf %s "$` + m[1] + `"`)
+		p.env = append(p.env, m[1]+"="+p.withPort(value))
+		return "", err
+	}
+	got, err := p.run(s.command)
+	if _, exited := errors.AsType[*exec.ExitError](err); exited {
+		err = nil
+	}
+	return got, err
 }
 
 // run runs a command in the page's folder and returns what it printed.
@@ -214,32 +224,17 @@ func (p *page) environment() []string {
 	return append(slices.Clip(p.env), "AMQP_URL=amqp://guest:guest@127.0.0.1:"+p.port+"/", "WARREN_API=http://127.0.0.1:"+p.api)
 }
 
-// start starts a broker and waits until it listens.
+// start starts a broker and waits until all its listeners are open.
 func (p *page) start(b block, fail func(string, ...any)) {
 	p.stop()
-	cmd := exec.Command("sh", "-c", "exec "+p.withPort(strings.TrimSpace(b.text)))
-	cmd.Dir, cmd.Env = p.dir, append(slices.Clip(p.env), "WARREN_MANAGEMENT=127.0.0.1:"+p.api)
+	env := slices.Clip(p.env)
 	if p.hasCertificate(b.text) { // without one nothing listens there
-		cmd.Env = append(cmd.Env, "WARREN_TLS_LISTEN=127.0.0.1:"+p.tls[0], "WARREN_TLS_MANAGEMENT=127.0.0.1:"+p.tls[1])
+		env = append(env, "WARREN_TLS_LISTEN=127.0.0.1:"+p.tls[0], "WARREN_TLS_MANAGEMENT=127.0.0.1:"+p.tls[1])
 	}
-	p.output = &buffer{}
-	cmd.Stdout, cmd.Stderr = p.output, p.output
-	if err := cmd.Start(); err != nil {
-		fail("%v", err)
-		return
-	}
-	p.broker = cmd
-	for deadline := time.Now().Add(5 * time.Minute); ; {
-		nc, err := net.DialTimeout("tcp", "127.0.0.1:"+p.port, time.Second)
-		if err == nil {
-			nc.Close()
-			return
-		}
-		if time.Now().After(deadline) {
-			fail("nothing listens:\n%s", p.output)
-			return
-		}
-		<-time.After(10 * time.Millisecond)
+	p.broker = p.spawn(strings.TrimSpace(b.text), env)
+	if !p.broker.await(func(out string) bool { return strings.Contains(out, "clients can connect") }) {
+		fail("the broker has not started:\n%s", &p.broker.output)
+		p.t.FailNow()
 	}
 }
 
@@ -256,29 +251,9 @@ func (p *page) stop() {
 	if p.broker == nil {
 		return
 	}
-	if err := p.broker.Process.Signal(syscall.SIGTERM); err != nil {
-		p.t.Errorf("%s: the broker is gone: %v\n%s", p.name, err, p.output)
-	}
-	if err := p.broker.Wait(); err != nil {
-		p.t.Errorf("%s: the broker ended with %v\n%s", p.name, err, p.output)
+	p.broker.end(syscall.SIGTERM)
+	if p.broker.err != nil {
+		p.t.Errorf("%s: the broker ended with %v\n%s", p.name, p.broker.err, &p.broker.output)
 	}
 	p.broker = nil
-}
-
-// buffer is a bytes.Buffer that may be read while a process writes to it.
-type buffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (b *buffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.Write(p)
-}
-
-func (b *buffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.String()
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -12,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/warrenmq/warren/internal/cli"
 	"github.com/warrenmq/warren/internal/cli/config"
 	"github.com/warrenmq/warren/internal/cli/ctl"
 	"github.com/warrenmq/warren/internal/core/topology"
@@ -25,13 +25,13 @@ func TestGeneratedTables(t *testing.T) {
 	for _, table := range []struct{ page, name, want string }{
 		{"docs/run/configuration.md", "settings", settingsTable()},
 		{"docs/start/compatibility.md", "deviations", reasonsTable(t, "deviations.txt")},
-		{"docs/management.md", "api-deviations", apiDeviations(t)},
-		{"docs/management.md", "missing-metrics", missingMetrics(t)},
-		{"docs/doctor.md", "checks", checksTable()},
+		{"docs/reference/http-api.md", "api-deviations", apiDeviations(t)},
+		{"docs/reference/http-api.md", "missing-metrics", missingMetrics(t)},
+		{"docs/run/monitoring.md", "checks", checksTable()},
 		{"docs/start/compatibility.md", "later", reasonsTable(t, "later.txt")},
 		{"docs/use/queues.md", "arguments", argumentsTable()},
-		{"docs/ctl.md", "verbs", verbsTable()},
-		{"docs/policies.md", "policy-keys", policyKeysTable()},
+		{"docs/reference/commands.md", "verbs", verbsTable()},
+		{"docs/use/queues.md", "policy-keys", policyKeysTable()},
 	} {
 		file := filepath.Join(root, table.page)
 		text := readFile(t, file)
@@ -71,28 +71,56 @@ func argumentsTable() string {
 	return b.String()
 }
 
-// policyKeysTable is what a policy can set.
+// policyKeysTable is what a policy can set, by the types of queues that a policy with the key can apply to.
 func policyKeysTable() string {
-	var b strings.Builder
-	b.WriteString("| key | does the same as | can apply to queues of type | operator policies |\n|---|---|---|---|\n")
+	var keys grouped
+	var operator, exchange []string
 	for _, k := range policy.Keys() {
-		same, operator := "nothing yet", "no"
-		switch {
-		case k.Argument != "" && k.Exchange != "":
-			same = "`" + k.Argument + "`, also of an exchange"
-		case k.Argument != "":
-			same = "`" + k.Argument + "`"
-		case k.Exchange != "":
-			same = "`" + k.Exchange + "` of an exchange"
-		}
-		if k.Operator {
-			operator = "yes"
-		}
 		var types []string
 		for _, t := range k.Queues {
 			types = append(types, t.String())
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", k.Name, same, strings.Join(types, ", "), operator)
+		name := "`" + k.Name + "`"
+		if k.Exchange != "" {
+			exchange = append(exchange, name)
+		}
+		if k.Argument == "" && k.Exchange == "" {
+			name += " (no effect)"
+		}
+		if k.Operator {
+			operator = append(operator, "`"+k.Name+"`")
+		}
+		keys.add(strings.Join(types, ", "), name)
+	}
+	return keys.table("types of queues that the policy can apply to", "keys") +
+		"\nThese keys act on exchanges: " + strings.Join(exchange, ", ") + ".\n" +
+		"\nOperator policies can have these: " + strings.Join(operator, ", ") + ".\n"
+}
+
+// grouped is a table of two columns, whose rows list all that was added under the same text.
+type grouped struct {
+	order []string
+	items map[string][]string
+}
+
+func (g *grouped) add(text, item string) {
+	if g.items == nil {
+		g.items = map[string][]string{}
+	}
+	if g.items[text] == nil {
+		g.order = append(g.order, text)
+	}
+	g.items[text] = append(g.items[text], item)
+}
+
+func (g *grouped) table(left, right string) string {
+	if len(g.order) == 0 {
+		return "" // rather than a table without rows
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "| %s | %s |\n|---|---|\n", left, right)
+	for _, text := range g.order {
+		fmt.Fprintf(&b, "| %s | %s |\n", strings.ReplaceAll(text, "|", `\|`), strings.Join(g.items[text], ", "))
 	}
 	return b.String()
 }
@@ -107,114 +135,109 @@ func checksTable() string {
 	return b.String()
 }
 
-// verbsTable is the verbs of RabbitMQ's tools, those of warren ctl by what they are about.
+// verbsTable is the verbs of RabbitMQ's tools: those that work the same, those that differ, and those that are not here.
 func verbsTable() string {
-	var b strings.Builder
-	b.WriteString("| verb | works as it is, differs, or is not here |\n|---|---|\n")
+	var same, differ grouped
 	for _, section := range ctl.Verbs() {
 		for _, v := range section.Verbs {
-			text := "works as it is"
-			switch {
+			switch name := "`" + v.Name + "`"; {
 			case v.Own:
-				text = "only here: " + v.Short
+				differ.add("only here: "+v.Short, name)
 			case v.Differs != "":
-				text = "differs: " + v.Differs
+				differ.add(v.Differs, name)
+			default:
+				same.add(section.Title, name)
 			}
-			fmt.Fprintf(&b, "| `%s` | %s |\n", strings.TrimSpace(v.Name+" "+v.Args), text)
 		}
 	}
-	names := map[string][]string{}
-	for name, why := range ctl.Elsewhere() {
-		names[why] = append(names[why], "`"+name+"`")
-	}
-	for _, why := range slices.Sorted(maps.Keys(names)) {
-		slices.Sort(names[why])
-		fmt.Fprintf(&b, "| %s | not here: %s |\n", strings.Join(names[why], " "), why)
-	}
-	return b.String()
+	return same.table("subject", "verbs that work as in RabbitMQ") + "\n" + differ.table("what differs", "verbs") +
+		"\nThese verbs are not here, and each of them says what to do instead: `" + strings.Join(slices.Sorted(maps.Keys(ctl.Elsewhere())), "`, `") + "`.\n"
 }
 
+// settingsTable has a table for each table of the TOML file.
 func settingsTable() string {
-	var b strings.Builder
-	b.WriteString("| in the file | flag | variable | default | what it is |\n|---|---|---|---|---|\n")
+	var order []string
+	rows := map[string]string{}
 	for _, s := range config.Settings() {
-		key, value := "`"+s.Key+"`", "`"+s.Default()+"`"
-		if s.Default() == "" {
-			value = "none"
+		title, key := "At the top of the file", "`"+s.Key+"`"
+		if table, name, ok := strings.Cut(s.Key, "."); ok {
+			title, key = "`["+table+"]`", "`"+name+"`"
 		}
 		if s.Key == "user" || s.Key == "user_hash" {
 			key = "`[[users]]`"
 		}
-		usage := strings.ReplaceAll(s.Usage, "|", `\|`)
-		fmt.Fprintf(&b, "| %s | `%s` | `%s` | %s | %s |\n", key, strings.TrimSpace("--"+s.Flag+" "+strings.ReplaceAll(s.Arg, "|", `\|`)), s.Env, value, usage)
+		flag := "`" + strings.TrimSpace("--"+s.Flag+" "+s.Arg) + "`"
+		if s.Env != "WARREN_"+strings.ToUpper(strings.ReplaceAll(s.Flag, "-", "_")) {
+			flag += ", `" + s.Env + "`"
+		}
+		usage := s.Usage
+		if s.Default() != "" && s.Default() != "false" {
+			usage += " (default `" + s.Default() + "`)"
+		}
+		if rows[title] == "" {
+			order = append(order, title)
+		}
+		rows[title] += fmt.Sprintf("| %s | %s | %s |\n", key, strings.ReplaceAll(flag, "|", `\|`), strings.ReplaceAll(usage, "|", `\|`))
+	}
+	var b strings.Builder
+	for _, title := range order {
+		fmt.Fprintf(&b, "\n### %s\n\n| key | flag | what it is |\n|---|---|---|\n%s", title, rows[title])
 	}
 	return b.String()
 }
 
 // reasonsTable groups the scripts of test/parity that have the same reason.
 func reasonsTable(t *testing.T, file string) string {
-	scripts := map[string][]string{}
-	var order []string
+	var scripts grouped
 	for line := range strings.Lines(readFile(t, filepath.Join(root, "test/parity", file))) {
-		line = strings.TrimSpace(line)
-		name, reason, ok := strings.Cut(line, ": ")
-		if !ok || strings.HasPrefix(line, "#") {
-			continue
+		if name, reason, ok := strings.Cut(strings.TrimSpace(line), ": "); ok && !strings.HasPrefix(name, "#") {
+			scripts.add(reason, "`"+name+"`")
 		}
-		if scripts[reason] == nil {
-			order = append(order, reason)
-		}
-		scripts[reason] = append(scripts[reason], "`"+name+"`")
 	}
-	if len(order) == 0 {
-		return "" // rather than a table without rows
-	}
-	var b strings.Builder
-	b.WriteString("| what and why | scripts |\n|---|---|\n")
-	for _, reason := range order {
-		fmt.Fprintf(&b, "| %s | %s |\n", strings.ReplaceAll(reason, "|", `\|`), strings.Join(scripts[reason], " "))
-	}
-	return b.String()
+	return scripts.table("what and why", "scripts")
 }
 
 // apiDeviations are the lines of test/mgmt, those with the same reason together.
 func apiDeviations(t *testing.T) string {
-	var b strings.Builder
-	b.WriteString("| request | where | why |\n|---|---|---|\n")
+	var places grouped
 	for line := range strings.Lines(readFile(t, filepath.Join(root, "test/mgmt/deviations.txt"))) {
 		parts := strings.Split(strings.TrimSpace(line), " | ")
 		if len(parts) != 3 || strings.HasPrefix(line, "#") {
 			continue
 		}
-		if parts[0] == "*" {
-			parts[0] = "any"
+		request, field := parts[0], strings.TrimLeft(parts[1], "$*.")
+		switch {
+		case request == "*":
+			places.add(parts[2], "`"+field+"`")
+		case field == "":
+			places.add(parts[2], "`"+request+"`")
+		default:
+			places.add(parts[2], "`"+field+"` in `"+request+"`")
 		}
-		fmt.Fprintf(&b, "| %s | `%s` | %s |\n", parts[0], parts[1], parts[2])
 	}
-	return b.String()
+	return places.table("what and why", "where")
 }
 
 // missingMetrics are the lines of test/mgmt/metrics-missing.txt.
 func missingMetrics(t *testing.T) string {
-	var b strings.Builder
-	b.WriteString("| metric | what is missing | why |\n|---|---|---|\n")
+	var metrics grouped
 	for line := range strings.Lines(readFile(t, filepath.Join(root, "test/mgmt/metrics-missing.txt"))) {
 		parts := strings.Split(strings.TrimSpace(line), "|")
 		if len(parts) != 3 || strings.HasPrefix(line, "#") {
 			continue
 		}
-		what := "the metric"
+		what := "`" + strings.TrimSpace(parts[0]) + "`"
 		if labels := strings.TrimSpace(parts[1]); labels != "" {
-			what = "`" + strings.ReplaceAll(labels, ", ", "`, `") + "`"
+			what += " (" + labels + ")"
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", strings.TrimSpace(parts[0]), what, strings.TrimSpace(parts[2]))
+		metrics.add(strings.TrimSpace(parts[2]), what)
 	}
-	return b.String()
+	return metrics.table("why", "metrics")
 }
 
 // documents are all files of prose.
 func documents(t *testing.T) []string {
-	return append(pages(t), "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md")
+	return append(pages(t), "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md", "bench/README.md", "test/interop/README.md")
 }
 
 // TestNamesExist looks for links to, and names of, files that are not there.
@@ -239,25 +262,15 @@ func TestNamesExist(t *testing.T) {
 
 // TestCommandsAreDescribed wants every command of the binary on its page.
 func TestCommandsAreDescribed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds warren")
-	}
-	help := exec.Command("go", "run", "./cmd/warren", "--help")
-	help.Dir = root
-	out, err := help.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
 	page := readFile(t, filepath.Join(root, "docs/reference/commands.md"))
-	found := 0
-	for _, m := range regexp.MustCompile(`(?m)^  ([a-z-]+) +[A-Z]`).FindAllStringSubmatch(string(out), -1) {
-		found++
-		if m[1] != "help" && !strings.Contains(page, "`warren "+m[1]) {
-			t.Errorf("docs/reference/commands.md does not mention warren %s", m[1])
+	commands := cli.Root().Commands()
+	for _, c := range commands {
+		if c.IsAvailableCommand() && !strings.Contains(page, "`warren "+c.Name()+"`") {
+			t.Errorf("docs/reference/commands.md does not mention warren %s", c.Name())
 		}
 	}
-	if found < 10 {
-		t.Errorf("found only %d commands in:\n%s", found, out)
+	if len(commands) < 10 {
+		t.Errorf("found only %d commands", len(commands))
 	}
 }
 
@@ -298,6 +311,6 @@ func TestFolders(t *testing.T) {
 		t.Errorf("found only %d files", len(files))
 	}
 	if len(text) > 16<<10 {
-		t.Errorf("ARCHITECTURE.md has %d bytes, and nobody reads more than 16 KiB: move what is about one decision to docs/internals/design, and limits to docs/reference/limits.md", len(text))
+		t.Errorf("ARCHITECTURE.md has %d bytes, and nobody reads more than 16 KiB: move what is about one decision to docs/internals/design, and limits to docs/internals/constants.md", len(text))
 	}
 }

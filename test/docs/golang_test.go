@@ -13,23 +13,63 @@ import (
 
 // TestGoBlocks compiles the Go blocks of all pages, and runs the tests among them.
 // They are laid over the repository as packages of their own, so that their imports
-// resolve.
+// resolve. One program calls all the tests, because linking takes longer than they do.
 func TestGoBlocks(t *testing.T) {
 	if testing.Short() {
-		t.Skip("compiles a program for each page, which takes both processors for seconds")
+		t.Skip("compiles and links, which takes both processors for seconds")
 	}
+	t.Parallel()
 	base, err := filepath.Abs(root)
 	if err != nil {
 		t.Fatal(err)
 	}
 	temp := t.TempDir()
+	write := func(name, text string) string {
+		name = filepath.Join(temp, name)
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return name
+	}
+	const folder = "test/docs/snippets/"
 	overlay := struct{ Replace map[string]string }{map[string]string{}}
-	// Several packages at once: go build then keeps nothing. go vet would do, but
-	// wants the folders to be there.
-	args := []string{"build", "-overlay", filepath.Join(temp, "overlay.json")}
-	// A package of the overlay has no folder to be run in, so its tests are compiled here and run by name.
-	bin := filepath.Join(temp, "bin") + string(filepath.Separator)
-	tests := []string{"test", "-c", "-vet=off", "-o", bin, "-overlay", filepath.Join(temp, "overlay.json")}
+	var imports, calls, all []string
+	for name, text := range goBlocks(t) {
+		overlay.Replace[filepath.Join(base, folder, name, "snippet.go")] = write(name+".go", text)
+		all = append(all, "./"+folder+name)
+		for _, m := range regexp.MustCompile(`(?m)^func (Test\w+)`).FindAllStringSubmatch(text, -1) {
+			imports = append(imports, fmt.Sprintf("import p%d %q", len(calls), "github.com/warrenmq/warren/"+folder+name))
+			calls = append(calls, fmt.Sprintf("t.Run(%q, p%d.%s)", name, len(calls), m[1]))
+		}
+	}
+	if len(all) < 10 || len(calls) < 3 {
+		t.Fatalf("%d blocks with %d tests: are they still found?", len(all), len(calls))
+	}
+	overlay.Replace[filepath.Join(base, folder, "all_test.go")] = write("all_test.go", "package snippets\nimport \"testing\"\n"+
+		strings.Join(imports, "\n")+"\nfunc TestAll(t *testing.T) {\n"+strings.Join(calls, "\n")+"\n}\n")
+	text, err := json.Marshal(overlay)
+	if err != nil {
+		t.Fatal(err)
+	}
+	flag, program := "-overlay="+write("overlay.json", string(text)), filepath.Join(temp, "snippets.exe")
+	for _, command := range [][]string{
+		// With several packages go build keeps nothing. go vet would do, but wants the folders to be there.
+		append([]string{"go", "build", flag}, all...),
+		// A package of the overlay has no folder to be run in, so its test is only compiled by go test.
+		{"go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", program, flag, "./" + folder},
+		{program, "-test.timeout=10m"},
+	} {
+		cmd := exec.Command(command[0], command[1:]...)
+		cmd.Dir = root
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+	}
+}
+
+// goBlocks are the Go blocks as whole files, by a name that says where they are.
+func goBlocks(t *testing.T) map[string]string {
+	files := map[string]string{}
 	for _, page := range pages(t) {
 		if original(page) != "" {
 			continue
@@ -39,49 +79,13 @@ func TestGoBlocks(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, b := range list {
-			if b.lang != "go" || b.info != "" {
-				continue
-			}
-			name := fmt.Sprintf("%s_line%d", regexp.MustCompile(`\W+`).ReplaceAllString(strings.ToLower(strings.TrimSuffix(page, ".md")), "_"), b.line)
-			real := filepath.Join(temp, name+".go")
-			if err := os.WriteFile(real, []byte(wholeFile(b.text)), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			overlay.Replace[filepath.Join(base, "test", "docs", "snippets", name, "snippet.go")] = real
-			args = append(args, "./test/docs/snippets/"+name)
-			if strings.Contains(b.text, "\nfunc Test") || strings.HasPrefix(b.text, "func Test") {
-				delete(overlay.Replace, filepath.Join(base, "test", "docs", "snippets", name, "snippet.go"))
-				overlay.Replace[filepath.Join(base, "test", "docs", "snippets", name, "snippet_test.go")] = real
-				args, tests = args[:len(args)-1], append(tests, "./test/docs/snippets/"+name)
+			if b.lang == "go" && b.info == "" {
+				name := regexp.MustCompile(`\W+`).ReplaceAllString(strings.ToLower(strings.TrimSuffix(page, ".md")), "_")
+				files[fmt.Sprintf("%s_line%d", name, b.line)] = wholeFile(b.text)
 			}
 		}
 	}
-	if len(overlay.Replace) == 0 {
-		t.Fatal("found no Go blocks")
-	}
-	text, err := json.Marshal(overlay)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(temp, "overlay.json"), text, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for _, list := range [][]string{args, tests} {
-		build := exec.Command("go", list...)
-		build.Dir = root
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-	}
-	programs, err := os.ReadDir(bin)
-	if err != nil || len(programs) < 5 {
-		t.Fatalf("%d pages' tests were compiled, %v: are they still found?", len(programs), err)
-	}
-	for _, p := range programs {
-		if out, err := exec.Command(filepath.Join(bin, p.Name()), "-test.timeout=10m").CombinedOutput(); err != nil {
-			t.Errorf("%s: %v\n%s", p.Name(), err, out)
-		}
-	}
+	return files
 }
 
 // packages are what a block without imports may use.

@@ -13,12 +13,12 @@ import (
 	"testing"
 )
 
-// TestLimits compares the limits that docs/reference/limits.md lists with the constants
+// TestLimits compares the limits that docs/internals/constants.md lists with the constants
 // they name: "| what | value | `folder` `constant` |". Durations are only looked
 // for by name.
 func TestLimits(t *testing.T) {
 	row := regexp.MustCompile("(?m)^\\| [^|]+ \\| ([^|]+) \\| `([a-z0-9/]+)` `([A-Za-z0-9]+)` \\|")
-	rows := row.FindAllStringSubmatch(readFile(t, filepath.Join(root, "docs/reference/limits.md")), -1)
+	rows := row.FindAllStringSubmatch(readFile(t, filepath.Join(root, "docs/internals/constants.md")), -1)
 	if len(rows) < 10 {
 		t.Fatalf("found only %d limits", len(rows))
 	}
@@ -35,7 +35,7 @@ func TestLimits(t *testing.T) {
 		}
 		want, counted := number(shown)
 		if got, exact := constant.Int64Val(constant.ToInt(c.Val())); counted && c.Val().Kind() == constant.Int && (!exact || got != want) {
-			t.Errorf("%s.%s is %d, docs/reference/limits.md says %s", dir, name, got, shown)
+			t.Errorf("%s.%s is %d, docs/internals/constants.md says %s", dir, name, got, shown)
 		}
 	}
 }

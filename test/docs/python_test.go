@@ -3,9 +3,11 @@ package docs
 import (
 	"bytes"
 	"context"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -40,6 +42,7 @@ func TestPythonWithoutBroker(t *testing.T) {
 	if out, err := exec.Command("python3", "-c", "print(1)").Output(); err != nil || strings.TrimSpace(string(out)) != "1" {
 		t.Skip("there is no python3 here, which the examples in examples/python need")
 	}
+	t.Parallel()
 	const nobody = "AMQP_URL=amqp://guest:guest@127.0.0.1:1/" // nothing listens there
 	type way struct {
 		name, python, env, note string
@@ -78,15 +81,15 @@ func TestPythonWithoutBroker(t *testing.T) {
 	}
 	for _, w := range ways {
 		t.Run(w.name, func(t *testing.T) {
-			p := newPage(t, t.TempDir(), "docs/tutorial/README.md")
-			if w.env != "" {
-				p.env = append(p.env, w.env)
-			}
-			for command, want := range programs {
-				if got := p.runPython(strings.ReplaceAll(command, "python3 ", w.python), w.note); !matches(want, got) {
-					t.Errorf("$ %s\nprinted:\n%s\nthe page says:\n%s", command, got, want)
+			sideBySide(t, slices.Sorted(maps.Keys(programs)), func(t *testing.T, command string) {
+				p := newPage(t, t.TempDir(), "docs/tutorial/README.md")
+				if w.env != "" {
+					p.env = append(p.env, w.env)
 				}
-			}
+				if got := p.runPython(strings.ReplaceAll(command, "python3 ", w.python), w.note); !matches(programs[command], got) {
+					t.Errorf("$ %s\nprinted:\n%s\nthe page says:\n%s", command, got, programs[command])
+				}
+			})
 		})
 	}
 }
