@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/internal/client/loadgen"
+	"github.com/warrenmq/warren/internal/platform/certificate/certtest"
 )
 
 // listen starts a broker on a loopback port for the length of a test, in memory if dir
@@ -32,7 +34,11 @@ func start(t testing.TB, config broker.Config, on func(net.Listener) net.Listene
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	done := make(chan error, 1)
-	go func() { done <- b.Serve(on(l)) }()
+	serve := b.Serve
+	if config.TLS.CertificateFile != "" {
+		serve = b.ServeTLS
+	}
+	go func() { done <- serve(on(l)) }()
 	stop = sync.OnceFunc(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
@@ -48,6 +54,13 @@ func start(t testing.TB, config broker.Config, on func(net.Listener) net.Listene
 // target is how a load reaches a broker of this process.
 func target(addr string) *loadgen.Broker {
 	return &loadgen.Broker{Dial: loadgen.DialTCP(addr), Login: loadgen.Login{User: "guest", Password: "guest", VHost: "/"}}
+}
+
+// tlsTarget is target with TLS.
+func tlsTarget(addr string, authority *certtest.Authority) *loadgen.Broker {
+	b, dialer := target(addr), tls.Dialer{Config: authority.Trusting()}
+	b.Dial = func(ctx context.Context) (net.Conn, error) { return dialer.DialContext(ctx, "tcp", addr) }
+	return b
 }
 
 // measured is a benchmark's load on a broker.

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -16,11 +17,24 @@ import (
 	"github.com/warrenmq/warren/internal/client/loadgen"
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/engine"
+	"github.com/warrenmq/warren/internal/platform/certificate/certtest"
 	"github.com/warrenmq/warren/internal/protocol/amqp091"
 	"github.com/warrenmq/warren/internal/server"
 )
 
-func init() { peers["loops"] = runLoops }
+func init() {
+	peers["loops"] = func() error { return runLoops(server.Transport{}) }
+	peers["loops with TLS"] = func() error {
+		pair, err := tls.LoadX509KeyPair(os.Getenv(certVariable), os.Getenv(keyVariable))
+		if err != nil {
+			return err
+		}
+		return runLoops(server.Transport{TLS: &tls.Config{Certificates: []tls.Certificate{pair}}})
+	}
+}
+
+// These name the files of the peer with TLS in its environment.
+const certVariable, keyVariable = "WARREN_TEST_CERT", "WARREN_TEST_KEY"
 
 // loopCounts are what a broker with event loops has done.
 type loopCounts struct {
@@ -30,7 +44,7 @@ type loopCounts struct {
 }
 
 // runLoops serves with event loops and without a disk. In the end it prints its counts.
-func runLoops() error {
+func runLoops(t server.Transport) error {
 	began := time.Now()
 	e, err := engine.New(engine.Config{Configured: func(engine.LastConfigured) []catalog.Entry {
 		return []catalog.Entry{catalog.VHost{}.Entry("/"), auth.Guest()}
@@ -44,7 +58,7 @@ func runLoops() error {
 		return err
 	}
 	fmt.Println(l.Addr())
-	go s.Serve(l, server.Transport{}, &amqp091.Protocol{Engine: e, FrameMax: 131072, ChannelMax: 2047})
+	go s.Serve(l, t, &amqp091.Protocol{Engine: e, FrameMax: 131072, ChannelMax: 2047})
 	if _, err := io.Copy(io.Discard, os.Stdin); err != nil {
 		return err
 	}
@@ -62,7 +76,18 @@ const monitorPause = 20 * time.Microsecond
 // TestEventLoopCalls counts what event loops do for each message on its way in and out. A client that waits
 // for each confirm costs a read, two writes (the confirm and the delivery) and a wait for the next event. The
 // bounds for a busy one are many times what it needs.
-func TestEventLoopCalls(t *testing.T) {
+func TestEventLoopCalls(t *testing.T) { testEventLoopCalls(t, "loops", target) }
+
+// TLS adds no calls.
+func TestEventLoopCallsWithTLS(t *testing.T) {
+	authority := certtest.NewAuthority(t, "test")
+	cert, key := authority.Server(t).Write(t, t.TempDir(), "server")
+	t.Setenv(certVariable, cert)
+	t.Setenv(keyVariable, key)
+	testEventLoopCalls(t, "loops with TLS", func(addr string) *loadgen.Broker { return tlsTarget(addr, authority) })
+}
+
+func testEventLoopCalls(t *testing.T, peer string, target func(addr string) *loadgen.Broker) {
 	type most struct{ reads, writes, waits, wakes, switches float64 }
 	for name, c := range map[string]struct {
 		messages int
@@ -75,7 +100,7 @@ func TestEventLoopCalls(t *testing.T) {
 		"busy":                {200_000, loadgen.Config{Batched: true, Confirm: 5000, Persistent: true}, most{0.05, 0.05, 0.05, 0.05, 0.05}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			addr, end := startPeer(t, "loops")
+			addr, end := startPeer(t, peer)
 			cfg := c.cfg
 			cfg.Queues, cfg.BodyBytes, cfg.Producers, cfg.Consumers, cfg.AutoAck = []string{"q"}, 16, 1, 1, true
 			cfg.PublishCount, cfg.ConsumeCount = int64(c.messages), int64(c.messages)

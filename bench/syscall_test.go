@@ -10,6 +10,7 @@ import (
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/internal/client/loadgen"
+	"github.com/warrenmq/warren/internal/platform/certificate/certtest"
 	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
@@ -110,6 +111,7 @@ func TestSystemCallsPerMessage(t *testing.T) {
 			perMessage{reads: 0.01, writes: 0.01, files: 0.01, syncs: 0.01}},
 		"on disk: all of it": {loadgen.Config{Consumers: 1, Persistent: true, Confirm: 5000, AckEvery: 100, Prefetch: 5000}, true,
 			perMessage{reads: 0.02, writes: 0.02, files: 0.01, syncs: 0.01}},
+		"with TLS: all of it": {loadgen.Config{Consumers: 1, Persistent: true, Confirm: 5000, AckEvery: 100, Prefetch: 5000}, false, perMessage{reads: 0.02, writes: 0.02}},
 		// Without confirms nobody waits for the disk, so it is asked rarely.
 		"on disk: publish": {loadgen.Config{Persistent: true}, true, perMessage{reads: 0.01, writes: 0.002, files: 0.003, syncs: 0.003}},
 	} {
@@ -122,8 +124,14 @@ func TestSystemCallsPerMessage(t *testing.T) {
 				dir = t.TempDir()
 			}
 			var made calls
+			config, target := broker.Config{Dir: dir}, target
+			if strings.HasPrefix(name, "with TLS") {
+				authority := certtest.NewAuthority(t, "test")
+				config.TLS.CertificateFile, config.TLS.KeyFile = authority.Server(t).Write(t, t.TempDir(), "server")
+				target = func(addr string) *loadgen.Broker { return tlsTarget(addr, authority) }
+			}
 			// stop ends it, so that what it does in the end is counted as well.
-			addr, stop := start(t, broker.OnFileSystem(broker.Config{Dir: dir}, countedFS{vfs.OS{}, &made}, 0),
+			addr, stop := start(t, broker.OnFileSystem(config, countedFS{vfs.OS{}, &made}, 0),
 				func(l net.Listener) net.Listener { return countedListener{l, &made} })
 			cfg := batched(c.cfg)
 			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)

@@ -11,6 +11,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/warrenmq/warren/internal/platform/layers"
 )
 
 // accept takes connections of other nodes.
@@ -38,6 +40,7 @@ func (n *Node) accept() {
 // serve reads from a connection until it ends.
 func (n *Node) serve(nc net.Conn) {
 	raw := nc
+	nc = layers.NewCarrier(nc) // if it is a client's connection, an event loop can then take it over
 	if n.cfg.Server != nil {
 		nc = tls.Server(nc, n.cfg.Server)
 	}

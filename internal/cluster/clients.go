@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/warrenmq/warren/internal/platform/layers"
 )
 
 const (
@@ -250,13 +252,11 @@ type clientConn struct {
 func (c *clientConn) RemoteAddr() net.Addr { return c.from }
 func (c *clientConn) LocalAddr() net.Addr  { return c.to }
 
+// NetConn is for layers.CarrierOf.
+func (c *clientConn) NetConn() net.Conn { return c.Conn }
+
 // CloseWrite ends the output to the client. The broker can still read.
-func (c *clientConn) CloseWrite() error {
-	if half, ok := c.Conn.(halfCloser); ok {
-		return half.CloseWrite()
-	}
-	return errors.ErrUnsupported
-}
+func (c *clientConn) CloseWrite() error { return layers.CloseWrite(c.Conn) }
 
 func address(text string, otherwise net.Addr) net.Addr {
 	a, err := netip.ParseAddrPort(text)

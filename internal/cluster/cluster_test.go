@@ -12,6 +12,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/cluster/replica"
 	"github.com/warrenmq/warren/internal/platform/certificate/certtest"
+	"github.com/warrenmq/warren/internal/platform/layers"
 )
 
 // trio are three nodes in this process, with TLS between them.
@@ -141,6 +142,9 @@ func TestTakeover(t *testing.T) {
 			nc, err := broker.Accept()
 			if err != nil {
 				return
+			}
+			if _, own := nc.(*net.TCPConn); !own && layers.CarrierOf(nc) == nil {
+				t.Error("no event loop could serve a client that was passed on")
 			}
 			io.WriteString(nc, nc.RemoteAddr().String()+"\n")
 			nc.Close()

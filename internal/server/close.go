@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/internal/core/amqp"
+	"github.com/warrenmq/warren/internal/platform/layers"
 )
 
 // Post makes the reader run f soon, unless the connection ends before. It waits while an alarm holds the
@@ -100,6 +101,6 @@ func (c *Conn) EndOutput() {
 	c.session.Out.Finish()
 	go func() {
 		c.writer.Wait()
-		_ = closeWrite(c.nc)
+		_ = layers.CloseWrite(c.nc)
 	}()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/warrenmq/warren/internal/auth"
 	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/engine"
+	"github.com/warrenmq/warren/internal/platform/layers"
 	"github.com/warrenmq/warren/internal/server/delivery"
 )
 
@@ -42,7 +43,11 @@ type Conn struct {
 	srv    *Server
 	nc     net.Conn // what the protocol runs over: the socket, or TLS or WebSocket on top of it
 	socket net.Conn // closed to end the connection abruptly; closing TLS would wait to send an alert
-	tls    *tls.ConnectionState
+	// carrier is below the layers of nc; nil if there are none, or if the listener has added them. stack is nc
+	// once the handshake is done, if there is a carrier.
+	carrier *layers.Carrier
+	stack   *layers.Stack
+	tls     *tls.ConnectionState
 	// from is the other end of the socket. peer is the client, which may be behind a load
 	// balancer.
 	from                string
@@ -84,12 +89,16 @@ type Conn struct {
 }
 
 func newConn(s *Server, socket net.Conn, t Transport, p Protocol) *Conn {
-	nc := socket
+	nc, carrier := socket, layers.CarrierOf(socket) // a client that another node has passed on has one
+	if _, secured := socket.(*tls.Conn); carrier == nil && !secured && (t.TLS != nil || t.Upgrade != nil) {
+		carrier = layers.NewCarrier(socket)
+		nc = carrier
+	}
 	if t.TLS != nil {
-		nc = tls.Server(&handshakeSocket{Conn: socket}, t.TLS)
+		nc = tls.Server(&handshakeSocket{Conn: nc}, t.TLS)
 	}
 	c := &Conn{
-		srv: s, nc: nc, socket: socket, from: nc.RemoteAddr().String(), peer: nc.RemoteAddr().String(),
+		srv: s, nc: nc, socket: socket, carrier: carrier, from: nc.RemoteAddr().String(), peer: nc.RemoteAddr().String(),
 		peerAddr: nc.RemoteAddr(), localAddr: nc.LocalAddr(), transport: t,
 		protocol: p, buf: make([]byte, idleBufferBytes),
 	}
@@ -112,11 +121,36 @@ func (c *Conn) serve() {
 	if c.serveByLoop() {
 		return
 	}
+	c.srv.mu.Lock()
+	c.runOn(c.bottom())
+	c.srv.mu.Unlock()
 	c.writer.Add(1)
 	go c.writeLoop()
 	c.heartbeat.start(c)
 	c.guard(func() bool { c.readLoop(); return false })
 	c.end()
+}
+
+// bottom returns the connection below all layers that the server can see through.
+func (c *Conn) bottom() net.Conn {
+	if c.carrier != nil {
+		return c.carrier.Socket()
+	}
+	return c.nc
+}
+
+// runOn is called after the handshake, with bottom or what replaces it. Server.mu is held, because other
+// goroutines close the connection.
+func (c *Conn) runOn(socket net.Conn) {
+	nc := socket
+	if c.carrier != nil {
+		c.stack = c.carrier.Carry(c.nc, socket, &c.srv.buffers)
+		c.stack.Whole, nc = c.upgraded != nil, c.stack
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.nc, c.socket = nc, socket
+	c.setDeadlineLocked()
 }
 
 // end does what is left to do once nobody reads the connection any more.
@@ -200,7 +234,14 @@ func (c *Conn) apply(lone bool) (read engine.Read, ok bool) {
 	read = c.session.EndRead(lone)
 	held := c.handler.Detach()
 	c.compact()
-	if err := c.session.Reading(held+int64(len(c.buf)-idleBufferBytes), ReadingMessages*int64(c.srv.cfg.MaxMessageBytes)); err != nil && !c.closing {
+	held += int64(len(c.buf) - idleBufferBytes)
+	if c.stack != nil {
+		c.stack.ReadBytes = min(len(c.buf), layers.BatchBytes)
+		if c.giveUp == nil { // without an event loop, the stack keeps a buffer of its own
+			held += int64(c.stack.ReadBytes - idleBufferBytes)
+		}
+	}
+	if err := c.session.Reading(held, ReadingMessages*int64(c.srv.cfg.MaxMessageBytes)); err != nil && !c.closing {
 		c.handler.Shutdown(err)
 		c.dropInput()
 	}

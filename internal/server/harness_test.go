@@ -187,11 +187,17 @@ func newUnservedRig(t *testing.T, loops int) *rig {
 func newRig(t *testing.T, loops int, tr Transport) *rig {
 	t.Helper()
 	r := newUnservedRig(t, loops)
+	l := r.listen(t)
+	go func() { _ = r.Serve(l, tr, lines{}) }() // until Shutdown
+	return r
+}
+
+func (r *rig) listen(t *testing.T) net.Listener {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	r.addr = l.Addr().String()
-	go func() { _ = r.Serve(l, tr, lines{}) }() // until Shutdown
-	return r
+	return l
 }
 
 // bothPaths runs a test with goroutines and with an event loop.

@@ -10,7 +10,8 @@ import (
 	"github.com/warrenmq/warren/internal/server/output"
 )
 
-// Event loops serve connections without TLS once their handshake is done. Each loop is a
+// Event loops serve connections once their handshake is done; package layers makes that possible
+// with TLS and WebSocket. Each loop is a
 // goroutine that waits in a system call of its own for events on its connections
 // (epoll(7)). It reads the data, handles and applies it, writes the resulting output to
 // all connections that it is for, and waits again. No other goroutine has to be woken.
@@ -275,9 +276,10 @@ func (s *loopSocket) giveUp() {
 // serveByLoop lets an event loop read the connection until its end, and then call end. It
 // reports false if that is not possible; the connection is then unchanged.
 func (c *Conn) serveByLoop() bool {
-	switch c.nc.(type) {
+	old := c.bottom()
+	switch old.(type) {
 	case *net.TCPConn, *net.UnixConn:
-	default: // TLS, or a connection inside the process
+	default: // inside the process, or wrapped by the listener
 		return false
 	}
 	set := c.srv.eventLoops()
@@ -290,14 +292,11 @@ func (c *Conn) serveByLoop() bool {
 		c.srv.mu.Unlock()
 		return false
 	}
-	old := c.socket
-	c.mu.Lock()
-	c.nc, c.socket, c.giveUp = s, s, s.giveUp
-	c.setDeadlineLocked()
-	c.mu.Unlock()
+	c.giveUp = s.giveUp
+	c.runOn(s)
 	c.srv.mu.Unlock()
 	old.Close() // the loop uses another descriptor of the same socket
-	c.session.Out.ServeByLoops(set.out, s.writeNow, c.session.Refill, s.giveUp)
+	c.session.Out.ServeByLoops(set.out, c.pusher(), c.session.Refill, s.giveUp)
 	c.writer.Add(1)
 	go c.writeLoop()
 	c.heartbeat.start(c)
@@ -321,25 +320,34 @@ func (c *Conn) turn(s *loopSocket) (over bool) {
 				return true
 			}
 		}
-		space := c.buf[c.w:]
-		s.loop.reads.Add(1)
-		n, err := s.readNow(space)
-		if n <= 0 {
+		n, more, err := c.readNow(s, c.buf[c.w:])
+		if n == 0 && (err != nil || !more) {
 			return err != nil
 		}
 		c.w += n
 		c.readCount.Add(1)
 		c.session.CountRead(n)
-		last := n < len(space) && !s.hungUp.Load()
 		if !c.work(s) {
 			return true
 		}
-		if last {
+		if !more {
 			return false
 		}
 	}
 	s.loop.post(s)
 	return false
+}
+
+// readNow reads what has arrived. Unless more is true, nothing can be read before the socket's next event.
+func (c *Conn) readNow(s *loopSocket, b []byte) (n int, more bool, err error) {
+	if c.stack != nil {
+		n, more, err = c.stack.ReadNow(b, s.read)
+	} else {
+		n, err = s.readNow(b)
+		more = n == len(b)
+	}
+	// The end of the stream, or an error, may follow the data without an event of its own.
+	return n, more || err != nil || s.hungUp.Load() && s.input.n > 0, err
 }
 
 // work handles the data that has been read, and waits where it has to. It reports false

@@ -29,7 +29,8 @@ type loopSocket struct {
 	hungUp    atomic.Bool  // the client has closed its end: read until the end of the stream
 	isDue     atomic.Bool  // the read deadline has passed
 
-	input, output transfer // used by the loops
+	input, output transfer                  // used by the loops
+	read          func([]byte) (int, error) // readNow, made once
 
 	mu            sync.Mutex
 	closed        bool
@@ -48,7 +49,7 @@ const (
 // newLoopSocket takes a connection's socket away from the runtime's poller. It returns
 // nil if that is not possible; the connection is then unchanged.
 func newLoopSocket(c *Conn, set *loops) *loopSocket {
-	fd := duplicate(c.nc.(syscall.Conn))
+	fd := duplicate(c.bottom().(syscall.Conn))
 	if fd < 0 {
 		return nil
 	}
@@ -73,6 +74,7 @@ func newLoopSocket(c *Conn, set *loops) *loopSocket {
 		return nil
 	}
 	s.input.call, s.output.call = syscall.Read, syscall.Write
+	s.read = s.readNow
 	s.turnState.Store(someonesTurn)
 	return s
 }
@@ -189,6 +191,7 @@ func (t *transfer) now(raw func(func(uintptr) bool) error, b []byte) (int, error
 
 // readNow reads the data that has arrived. At the end of the stream it returns io.EOF.
 func (s *loopSocket) readNow(b []byte) (int, error) {
+	s.loop.reads.Add(1)
 	n, err := s.input.now(s.raw.Read, b)
 	if n == 0 && err == nil && s.input.err == nil {
 		err = io.EOF
@@ -196,19 +199,10 @@ func (s *loopSocket) readNow(b []byte) (int, error) {
 	return n, err
 }
 
-// writeNow writes as much as fits into the socket's buffer. If that fails, it closes the
-// connection.
-func (s *loopSocket) writeNow(b []byte) int {
+// WriteNow writes as much as fits into the socket's buffer. It is for one goroutine at a time.
+func (s *loopSocket) WriteNow(b []byte) (int, error) {
 	s.loop.writes.Add(1)
-	n, err := s.output.now(s.raw.Write, b)
-	if n > 0 {
-		s.c.writeSeq.Add(2)
-		s.c.session.CountWrite(n)
-	}
-	if err != nil {
-		_ = s.Close()
-	}
-	return n
+	return s.output.now(s.raw.Write, b)
 }
 
 // Write implements net.Conn. It waits until everything is written, the connection is

@@ -15,6 +15,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/amqp"
 	"github.com/warrenmq/warren/internal/engine"
 	"github.com/warrenmq/warren/internal/platform/descriptors"
+	"github.com/warrenmq/warren/internal/platform/layers"
 	"github.com/warrenmq/warren/internal/platform/loglimit"
 	"github.com/warrenmq/warren/internal/storage/vfs"
 )
@@ -33,7 +34,7 @@ type Config struct {
 	HandshakeTimeout time.Duration
 	// ConnectionRate is how many connections a second are accepted, 0 for no limit.
 	ConnectionRate int
-	// Loops is how many event loops serve connections without TLS, on Linux. With 0, each
+	// Loops is how many event loops serve connections, on Linux. With 0, each
 	// connection has goroutines of its own.
 	Loops int
 }
@@ -47,6 +48,7 @@ type Server struct {
 	handshakes turns // of TLS
 	rate       rate
 	draining   atomic.Bool
+	buffers    layers.Pool
 
 	mu        sync.Mutex
 	listeners map[*listener]struct{}

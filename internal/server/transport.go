@@ -13,6 +13,7 @@ import (
 	"github.com/warrenmq/warren/internal/auth"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/platform/certificate"
+	"github.com/warrenmq/warren/internal/platform/layers"
 	"github.com/warrenmq/warren/internal/server/proxyproto"
 )
 
@@ -96,18 +97,10 @@ func (c *Conn) secure() bool {
 func (c *Conn) CloseWrite() { c.lingerClose(c.nc) }
 
 func (c *Conn) lingerClose(nc net.Conn) {
-	if closeWrite(nc) == nil {
+	if layers.CloseWrite(nc) == nil {
 		c.socket.SetReadDeadline(time.Now().Add(hearOutTime))
 		io.Copy(io.Discard, io.LimitReader(c.socket, readBufferBytes))
 	}
-}
-
-// closeWrite ends the stream to the client, if the connection can do that.
-func closeWrite(nc net.Conn) error {
-	if half, ok := nc.(interface{ CloseWrite() error }); ok {
-		return half.CloseWrite()
-	}
-	return errors.ErrUnsupported
 }
 
 const hearOutTime = time.Second

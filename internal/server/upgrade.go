@@ -7,6 +7,8 @@ import (
 	"net"
 	"os"
 	"time"
+
+	"github.com/warrenmq/warren/internal/platform/layers"
 )
 
 // upgraded is a connection on top of Transport.Upgrade. The server interrupts a reader with a deadline,
@@ -80,8 +82,8 @@ func (u *upgraded) Write(b []byte) (int, error) { return u.top.Write(b) }
 
 // CloseWrite ends the stream to the client, in each layer that can.
 func (u *upgraded) CloseWrite() error {
-	_ = closeWrite(u.top)
-	return closeWrite(u.Conn)
+	_ = layers.CloseWrite(u.top)
+	return layers.CloseWrite(u.Conn)
 }
 
 // Close is for the reader only.

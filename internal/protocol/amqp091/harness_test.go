@@ -2,6 +2,7 @@ package amqp091
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"flag"
 	"fmt"
@@ -23,6 +24,7 @@ import (
 	"github.com/warrenmq/warren/internal/core/catalog"
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
+	"github.com/warrenmq/warren/internal/platform/certificate/certtest"
 	"github.com/warrenmq/warren/internal/server"
 )
 
@@ -39,6 +41,9 @@ func TestMain(m *testing.M) {
 
 // loopsVariable says in the environment how many event loops the tests' servers have.
 const loopsVariable = "WARREN_TEST_LOOPS"
+
+// tlsVariable, if it is set in the environment, makes the tests' sockets use TLS.
+const tlsVariable = "WARREN_TEST_TLS"
 
 // rig is a server with its engine, on a port of its own.
 type rig struct {
@@ -111,11 +116,24 @@ func (r *rig) listen() {
 	}
 	r.addr = l.Addr().String()
 	r.dial = func() (net.Conn, error) { return net.Dial("tcp", r.addr) }
+	if os.Getenv(tlsVariable) != "" {
+		authority := certtest.NewAuthority(r.t, "test")
+		r.transport.TLS = &tls.Config{Certificates: []tls.Certificate{authority.Server(r.t).TLS(r.t)}}
+		r.dial = func() (net.Conn, error) {
+			nc, err := tls.Dial("tcp", r.addr, authority.Trusting())
+			return abrupt{nc}, err
+		}
+	}
 	go func() {
 		r.Serve(l)
 		close(r.served)
 	}()
 }
+
+// abrupt is a TLS connection whose Close does not wait for room for an alert.
+type abrupt struct{ *tls.Conn }
+
+func (a abrupt) Close() error { return a.NetConn().Close() }
 
 // newPipeRig starts a server without sockets, for testing/synctest: nothing is
 // buffered between it and its clients.
@@ -362,7 +380,9 @@ const witnessEvery = time.Millisecond
 
 func startWitness(t testing.TB, r *rig) *witness {
 	t.Helper()
-	conn, err := amqp.Dial("amqp://guest:guest@" + r.addr + "/")
+	conn, err := amqp.DialConfig("amqp://guest:guest@"+r.addr+"/", amqp.Config{
+		Heartbeat: 10 * time.Second, Locale: "en_US", Dial: func(_, _ string) (net.Conn, error) { return r.dial() },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

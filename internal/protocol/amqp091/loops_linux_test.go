@@ -27,6 +27,22 @@ func TestOnEventLoops(t *testing.T) {
 	}
 }
 
+// TestOverTLS does the same with TLS for alarms, bodies in files, hang-ups and clients that do not read.
+func TestOverTLS(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
+	t.Parallel()
+	for _, loops := range []string{"0", "2"} {
+		again := exec.CommandContext(t.Context(), os.Args[0], "-test.timeout=35m", "-test.short",
+			"-test.run=IsBlocked|HangsUp|CutWhileHeld|BadFrames$|LargeBodies|UploadIsCut|StalledWrite|EventLoopServes")
+		again.Env = append(os.Environ(), loopsVariable+"="+loops, tlsVariable+"=1")
+		if out, err := again.CombinedOutput(); err != nil {
+			t.Errorf("with %s event loops: %v\n%s", loops, err, out)
+		}
+	}
+}
+
 // TestEventLoopServes: it is a loop that reads the connection, and it forgets it after its end.
 func TestEventLoopServes(t *testing.T) {
 	r := newRig(t, Config{Loops: 1}, 0)
