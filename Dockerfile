@@ -25,3 +25,5 @@ CMD ["serve"]
 
 FROM noshell
 COPY --from=build /tmp/shell/ /
+# The broker takes its volumes over, and then leaves root.
+USER 0:0

@@ -13,6 +13,7 @@ import (
 
 func main() {
 	enterContainer(os.Args)
+	leaveRoot(arguments(os.Args))
 	// A reader that went away (warren consume q | head) is an error of the write
 	// and not the end of the process, so that commands can leave a broker tidy.
 	// It must not end the context either: sockets raise the signal too.

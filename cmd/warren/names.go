@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/warrenmq/warren/internal/cli"
+	"github.com/warrenmq/warren/internal/cli/serve"
 )
 
 // arguments are those after the program's name. The container image has this program under the
@@ -26,6 +27,17 @@ func arguments(all []string) []string {
 		return append([]string{"serve"}, all[1:]...)
 	}
 	return all[1:]
+}
+
+// leaveRoot runs before every command. ctl stays root, as RabbitMQ's tools do: it only talks to the broker.
+func leaveRoot(args []string) {
+	if len(args) > 0 && args[0] == "ctl" {
+		return
+	}
+	if err := serve.LeaveRoot(os.Stderr); err != nil {
+		fmt.Fprintf(os.Stderr, "warren: %v\n", err)
+		os.Exit(1)
+	}
 }
 
 // enterContainer is the entry point of the image. The command of a container is one of warren's, or

@@ -38,6 +38,8 @@ func TestCtlRuntime(t *testing.T) {
 		{command.ExitOK, "above 1.0 GiB", "set_vm_memory_high_watermark absolute 1G"},
 		{command.ExitOK, "", "check_alarms"},
 		{command.ExitOK, "Memory high watermark: 1.0 GiB", "status"},
+		{command.ExitOK, "publishers are blocked,", "set_vm_memory_high_watermark 0.000000001"},
+		{command.ExitFailed, "alarms", "check_alarms"},
 		{command.ExitOK, "", "set_vm_memory_high_watermark 0.4"},
 		{command.ExitUsage, "fraction", "set_vm_memory_high_watermark 1.5"},
 		{command.ExitUsage, "size", "set_vm_memory_high_watermark absolute 1Q"},

@@ -54,7 +54,7 @@ func TestSocketSpellsClientProperties(t *testing.T) {
 }
 
 func TestSocketStopsAndStartsTheBroker(t *testing.T) {
-	s, api, ctl := beside(t, "--data", t.TempDir())
+	s, _, ctl := beside(t, "--data", t.TempDir())
 	url := "amqp://" + s.Addresses[0]
 	clitest.Run(t, "", "declare", "queue", "orders", "--url", url).Want(t, 0, "queue orders: 0 messages, 0 consumers\n", "")
 	if got := clitest.Run(t, "one\n", "publish", "-q", "orders", "--url", url); got.Code != 0 {
@@ -64,7 +64,8 @@ func TestSocketStopsAndStartsTheBroker(t *testing.T) {
 	for range 2 {
 		ctl("-q stop_app").Want(t, 0, "", "")
 	}
-	ctl("ping").Want(t, 0, api+" answers\n", "")
+	ctl("ping").Want(t, 0, "the broker on this machine answers\n", "")
+	ctl("list_queues").Want(t, 1, "", "warren: the broker on this machine answers 503: the broker is stopped…")
 	ctl("check_running").Want(t, 1, "", "warren: the check failed: the broker is stopped…")
 
 	other, err := net.Listen("tcp", s.Addresses[0])

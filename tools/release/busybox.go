@@ -38,8 +38,20 @@ func shellSources() (busybox, glibc debianFile, debian []debianFile) {
 
 // shellCommands get a link to busybox. Its other commands run as "busybox NAME".
 const shellCommands = `[ ash awk base64 basename cat chmod chown cp cut date df dirname du echo env expr false find grep head hostname id kill ln ls
-	mkdir mktemp mv nc netstat nslookup printf ps pwd readlink rm sed seq sh sleep sort stat tail tar tee test timeout touch tr true uname
+	mkdir mktemp mv netstat nslookup printf ps pwd readlink rm sed seq sh sleep sort stat tail tar tee test timeout touch tr true uname
 	uniq wc wget which whoami xargs`
+
+// netcat adds the option -z to Debian's nc. Alpine's has it, so health checks for that image of RabbitMQ use it.
+// Busybox's shell prefers its own commands, so there it has to be called by its path.
+const netcat = `#!/bin/sh
+probe= wait=
+while getopts :zvw: option; do
+	case $option in z) probe=1 ;; w) wait="-w $OPTARG" ;; esac
+done
+[ "$probe" ] || exec busybox nc "$@"
+shift $((OPTIND - 1))
+exec busybox nc $wait "$@" -e true
+`
 
 // shellFiles is what the image with a shell has more than the one without.
 func (r *release) shellFiles(ctx context.Context, arch string) ([]file, error) {
@@ -61,6 +73,7 @@ func (r *release) shellFiles(ctx context.Context, arch string) ([]file, error) {
 		{name: "usr/bin/busybox", mode: 0o755, data: own[0]},
 		// Commands of compose files often begin with "bash -c", and need no more than busybox's shell can do.
 		{name: "usr/bin/bash", mode: 0o755, data: []byte("#!/bin/sh\nexec /bin/sh \"$@\"\n")},
+		{name: "usr/bin/nc", mode: 0o755, data: []byte(netcat)},
 		{name: doc, dir: true, mode: 0o755},
 		{name: doc + "/README", mode: 0o644, data: fmt.Appendf(nil, `/usr/bin/busybox is that of Debian's package busybox-static %s, unchanged. It is under the GNU
 General Public License, version 2 (LICENSE), and contains the GNU C Library %s (glibc-COPYING.LIB,

@@ -8,10 +8,12 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -29,7 +31,8 @@ type service struct {
 	Image       string
 	Command     any // a text or a list
 	User        string
-	ReadOnly    bool `json:"read_only"`
+	CapDrop     []string `json:"cap_drop"` // only ALL
+	ReadOnly    bool     `json:"read_only"`
 	Environment map[string]string
 	Volumes     []string
 	Ports       []string
@@ -44,6 +47,7 @@ type expectation struct {
 	Log     []string          // on standard error
 	Run     []string          // for the shell, as the container's user and as root
 	First   map[string]string // more environment for the first container
+	As      string            // the broker's user and group; by default the container's, or the image's own in place of root
 	Refused string            // it does not start, and says this
 }
 
@@ -60,6 +64,9 @@ func TestCompose(t *testing.T) {
 		archive = filepath.Join(r.out, "warren_0.0.0_image.tar")
 	}
 	images := map[string]unpacked{imageName: unpack(t, archive), imageName + ":noshell": unpack(t, strings.TrimSuffix(archive, ".tar")+"-noshell.tar")}
+	if user := images[imageName+":noshell"].config.User; user != "10001:10001" {
+		t.Errorf("the image without a shell starts as %s, so runAsNonRoot refuses it", user)
+	}
 	if _, err := os.Lstat(images[imageName+":noshell"].root + "/usr/bin/busybox"); err == nil {
 		t.Error("the image without a shell has one")
 	}
@@ -91,6 +98,7 @@ func TestCompose(t *testing.T) {
 
 			c = p.up(t, nil)
 			m, there, err := p.ready(t, c).Get("orders", true)
+			p.checkAccount(t, c)
 			if err != nil || !there || string(m.Body) != name {
 				t.Errorf("the new container has %q, %v", m.Body, err)
 			}
@@ -119,11 +127,18 @@ func newProject(t *testing.T, image unpacked, s service) *project {
 	}{
 		{"of-root", 0o755, 0, 0},                                                                       // as Docker makes a folder that is missing
 		{"claim", fs.ModeSetgid | 0o775, 0, imageUser}, {"empty", fs.ModeSetgid | 0o777, 0, imageUser}, // with Kubernetes' fsGroup
-		{"used", fs.ModeSticky | 0o777, 999, 999}, {"used/mnesia", 0o755, 999, 999}, {"used/mnesia/rabbit@mq", 0o755, 999, 999},
+		{"used", 0o755, 999, 0}, {"used/mnesia", 0o755, 999, 999}, {"used/mnesia/rabbit@mq", 0o755, 999, 999}, // as RabbitMQ's image leaves it
+		{"closed", 0o700, 0, 0}, {"closed-of-rabbitmq", 0o700, 999, 999}, {"secrets", 0o755, 0, 0},
+		{"trap", 0o777, imageUser, imageUser}, {"linked", 0o755, 0, 0}, {"linked/warren", 0o700, 0, 0},
 	} {
 		makeFolder(t, filepath.Join(p.dir, f.name), f.mode, f.uid, f.gid)
 	}
-	check(t, os.WriteFile(filepath.Join(p.dir, "used/mnesia/rabbit@mq/node-type.txt"), []byte("untouched"), 0o644))
+	for name, text := range map[string]string{"used/mnesia/rabbit@mq/node-type.txt": "untouched", "secrets/password": "secret"} {
+		check(t, os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600))
+		check(t, os.Chown(filepath.Join(p.dir, name), 999, 999))
+	}
+	check(t, os.Symlink("/etc/warren", filepath.Join(p.dir, "trap/warren")))
+	check(t, os.Symlink("/etc/warren", filepath.Join(p.dir, "linked/warren/elsewhere")))
 	for _, v := range s.Volumes {
 		parts := strings.Split(v, ":")
 		m := mount{from: filepath.Join(p.dir, parts[0]), to: parts[1], readOnly: slices.Contains(parts[2:], "ro")}
@@ -202,7 +217,7 @@ func (p *project) up(t *testing.T, more map[string]string) *container {
 			mounts = append(mounts, mount{from: p.newVolume(t, at), to: at})
 		}
 	}
-	return startContainer(t, p.image, config, mounts, p.ReadOnly)
+	return startContainer(t, p.image, config, mounts, p.ReadOnly, len(p.CapDrop) > 0)
 }
 
 // ready waits as Testcontainers does, runs the health check, and connects.
@@ -228,6 +243,34 @@ func (p *project) ready(t *testing.T, c *container) *amqp.Channel {
 
 func (p *project) connect(c *container, url string) (*amqp.Connection, error) {
 	return amqp.DialConfig(url, amqp.Config{Dial: c.dial, TLSClientConfig: p.tls.Clone()})
+}
+
+// checkAccount: the broker has the expected user and group, and nothing of root's.
+func (p *project) checkAccount(t *testing.T, c *container) {
+	t.Helper()
+	want := identity(cmp.Or(p.Want.As, strings.TrimPrefix(strings.TrimPrefix(c.user, shellUser), "0"), "10001:10001"))
+	lines := []string{"Uid:" + strings.Repeat("\t"+want[1], 4), "Gid:" + strings.Repeat("\t"+want[3], 4)}
+	if want[1] != "0" {
+		lines = append(lines, "CapPrm:\t0000000000000000", "Groups:\t ")
+	}
+	brokers := 0
+	processes := fmt.Sprintf("/proc/%d/root/proc/[0-9]*", c.process.Pid)
+	for _, process := range must(filepath.Glob(processes))(t) {
+		command, _ := os.ReadFile(process + "/cmdline") // it may have ended
+		if !regexp.MustCompile(`^[^\x00]*(entrypoint.sh\x00serve|rabbitmq-server)\x00$`).Match(command) {
+			continue
+		}
+		brokers++
+		status := string(must(os.ReadFile(process + "/status"))(t))
+		for _, line := range lines {
+			if !strings.Contains(status, "\n"+line+"\n") {
+				t.Errorf("the broker's status lacks %q:\n%s", line, status)
+			}
+		}
+	}
+	if brokers != 1 {
+		t.Errorf("%d brokers run", brokers)
+	}
 }
 
 // examine checks what else the service expects.

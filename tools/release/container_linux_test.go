@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -118,7 +119,7 @@ func identity(user string) []string {
 }
 
 // startContainer runs the entry point in namespaces of its own, on a copy of the image that ends with them.
-func startContainer(t *testing.T, image unpacked, config v1.Config, mounts []mount, readOnly bool) *container {
+func startContainer(t *testing.T, image unpacked, config v1.Config, mounts []mount, readOnly, dropCapabilities bool) *container {
 	work := t.TempDir()
 	script := fmt.Sprintf(`cd %q; mount --make-rprivate /; mount -t tmpfs none .; cd %[1]q; mkdir root up tmp
 		mount -t overlay none -o lowerdir=%q,upperdir=up,workdir=tmp root
@@ -128,8 +129,10 @@ func startContainer(t *testing.T, image unpacked, config v1.Config, mounts []mou
 		echo 127.0.0.1 localhost >root/etc/hosts
 `, work, image.root, containerAddress)
 	for _, m := range mounts {
-		if !must(os.Stat(m.from))(t).IsDir() {
-			script += fmt.Sprintf("touch root%q\n", m.to)
+		if must(os.Stat(m.from))(t).IsDir() {
+			script += fmt.Sprintf("mkdir -p root%q\n", m.to)
+		} else {
+			script += fmt.Sprintf("mkdir -p root%q; touch root%q\n", filepath.Dir(m.to), m.to)
 		}
 		script += fmt.Sprintf("mount --bind -o %s %q root%q\n", map[bool]string{true: "ro", false: "rw"}[m.readOnly], m.from, m.to)
 	}
@@ -137,8 +140,12 @@ func startContainer(t *testing.T, image unpacked, config v1.Config, mounts []mou
 		script += "mount -o remount,bind,ro root\n"
 	}
 	args := append([]string{"-ec", script + `exec env -i "$@"`, "container"}, config.Env...)
+	who := identity(config.User)
+	if dropCapabilities { // for root; other users have none anyway
+		args, who = append(args, must(exec.LookPath("setpriv"))(t), "--bounding-set=-all,+sys_chroot"), nil
+	}
 	args = append(args, must(exec.LookPath("unshare"))(t), "--root", filepath.Join(work, "root"), "--wd", config.WorkingDir)
-	args = append(append(append(args, identity(config.User)...), config.Entrypoint...), config.Cmd...)
+	args = slices.Concat(args, who, config.Entrypoint, config.Cmd)
 	c := &container{user: config.User, env: config.Env, ended: make(chan struct{})}
 	cmd := exec.Command("sh", args...)
 	cmd.Stdout, cmd.Stderr = &c.stdout, &c.stderr

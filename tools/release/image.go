@@ -17,8 +17,11 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// The user that the image runs as. Its number is far from those of a host's own users.
+// The user that the broker runs as. Its number is far from those of a host's own users.
 const imageUser = 10001
+
+// shellUser is whom the image with a shell starts as. Like RabbitMQ's image it takes its volumes over, and then leaves root.
+const shellUser = "0:0"
 
 const imageName = "warrenmq/warren"
 
@@ -97,6 +100,7 @@ func (r *release) addShell(ctx context.Context, image v1.Image, arch string) (v1
 		return nil, err
 	}
 	described = described.DeepCopy()
+	described.Config.User = shellUser
 	described.Config.Labels[licencesLabel] += " AND GPL-2.0-only AND LGPL-2.1-or-later"
 	return mutate.ConfigFile(image, described)
 }

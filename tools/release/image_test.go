@@ -26,7 +26,7 @@ func TestDockerfile(t *testing.T) {
 	c := imageConfig()
 	h := c.Healthcheck
 	for _, line := range []string{
-		"USER " + c.User, "WORKDIR " + c.WorkingDir, "ENV " + strings.Join(c.Env, " "), "EXPOSE " + names(c.ExposedPorts), "VOLUME " + names(c.Volumes),
+		"USER " + c.User, "USER " + shellUser, "WORKDIR " + c.WorkingDir, "ENV " + strings.Join(c.Env, " "), "EXPOSE " + names(c.ExposedPorts), "VOLUME " + names(c.Volumes),
 		"STOPSIGNAL " + c.StopSignal, "ENTRYPOINT " + list(c.Entrypoint), "CMD " + list(c.Cmd),
 		fmt.Sprintf("HEALTHCHECK --interval=%v --timeout=%v --start-period=%v --retries=%d CMD %s", h.Interval, h.Timeout, h.StartPeriod, h.Retries, list(h.Test[1:])),
 	} {

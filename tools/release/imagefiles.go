@@ -1,11 +1,13 @@
 package main
 
 import (
+	"archive/zip"
 	"bytes"
 	"context"
 	"encoding/pem"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 
@@ -46,11 +48,17 @@ func (r *release) imageFiles(b *binary) ([]file, error) {
 	for _, name := range strings.Fields("rabbitmqctl rabbitmq-diagnostics rabbitmq-queues rabbitmq-streams rabbitmq-upgrade rabbitmq-plugins rabbitmq-server") {
 		all = append(all, file{name: "usr/bin/" + name, mode: 0o777, link: "warren"})
 	}
+	zones, err := timeZones()
+	if err != nil {
+		return nil, err
+	}
+	all = append(all, zones...)
 	text := func(name string, data []byte) file { return file{name: name, mode: 0o644, data: data} }
 	return append(all,
 		file{name: "tmp", dir: true, mode: 0o1777},
 		file{name: "bin", mode: 0o777, link: "usr/bin"},
 		file{name: "usr/local/bin/docker-entrypoint.sh", mode: 0o777, link: "../../bin/warren"},
+		file{name: "docker-entrypoint.sh", mode: 0o777, link: "usr/bin/warren"}, // where RabbitMQ's image once had it
 		text("etc/passwd", []byte("root:x:0:0:root:/:/sbin/nologin\nwarren:x:10001:10001:WarrenMQ:/var/lib/warren:/sbin/nologin\n"+
 			"rabbitmq:x:10001:10001:WarrenMQ:/var/lib/warren:/sbin/nologin\n")),
 		text("etc/group", []byte("root:x:0:\nwarren:x:10001:\nrabbitmq:x:10001:\n")),
@@ -60,6 +68,25 @@ func (r *release) imageFiles(b *binary) ([]file, error) {
 		text("usr/share/doc/warren/"+noticesFile, r.notices),
 		file{name: "usr/bin/warren", mode: 0o755, data: program},
 	), nil
+}
+
+// timeZones returns the files for TZ, from Go's copy of the database, which is in the public domain.
+func timeZones() ([]file, error) {
+	root, err := exec.Command("go", "env", "GOROOT").Output()
+	if err != nil {
+		return nil, commandError(err)
+	}
+	archive, err := zip.OpenReader(filepath.Join(strings.TrimSpace(string(root)), "lib/time/zoneinfo.zip"))
+	if err != nil {
+		return nil, err
+	}
+	defer archive.Close()
+	const dir = "usr/share/zoneinfo"
+	files, err := readTree(archive)
+	for i := range files {
+		files[i].name = dir + "/" + files[i].name
+	}
+	return append([]file{{name: dir, dir: true, mode: 0o755}}, files...), err
 }
 
 // buildLayers writes only the files of the image, as warren.tar and shell.tar, for the Dockerfile. It needs no git.

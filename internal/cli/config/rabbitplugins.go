@@ -3,6 +3,8 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -45,6 +47,31 @@ func (f *rabbitFiles) readPlugins() error {
 		}
 	}
 	return nil
+}
+
+// ChangePlugins rewrites enabled_plugins, as rabbitmq-plugins does. Without that file, change gets the
+// plugins of RabbitMQ's image.
+func ChangePlugins(src Sources, change func(enabled []string) []string) error {
+	f := newRabbitFiles(&Config{}, src)
+	if err := f.readEnvFile(); err != nil {
+		return err
+	}
+	place, plugins, err := f.enabledPlugins()
+	switch {
+	case err != nil:
+		return err
+	case place == "":
+		plugins = []string{"rabbitmq_management", "rabbitmq_prometheus"}
+	}
+	changed := slices.Compact(slices.Sorted(slices.Values(change(slices.Clone(plugins)))))
+	if slices.Sort(plugins); slices.Equal(changed, plugins) {
+		return nil
+	}
+	if place == rabbitPrefix+"ENABLED_PLUGINS" {
+		return fmt.Errorf("%s says which plugins are enabled: change that", place)
+	}
+	name := cmp.Or(f.variable("ENABLED_PLUGINS_FILE"), filepath.Join(f.dir, "enabled_plugins"))
+	return os.WriteFile(name, []byte("["+strings.Join(changed, ",")+"].\n"), 0o644) // in place, because it is often a mount
 }
 
 // enabledPlugins returns an empty place if nothing says which plugins are enabled.

@@ -68,15 +68,20 @@ func isUnder(key, root string) bool {
 	return ok && (rest == "" || rest[0] == '.')
 }
 
+// termKey returns the key of rabbitmq.conf for a setting of an application.
+func termKey(app, name string) string {
+	key := cmp.Or(erlangKey(app+"."+name), cmp.Or(erlangKey(app), app)+"."+name)
+	if app == "rabbit" {
+		key = strings.TrimPrefix(key, "rabbit.")
+	}
+	return key
+}
+
 // putTerm adds one setting of an application. As in RabbitMQ, it replaces all that was said
 // about this setting before: ssl_options in two files are not merged.
 func (f *rabbitFiles) putTerm(place func(erlterm.Term) string, app, name string, value erlterm.Term) {
 	w := termWriter{f: f, place: place}
-	path := app + "." + name
-	key := cmp.Or(erlangKey(path), cmp.Or(erlangKey(app), app)+"."+name)
-	if app == "rabbit" {
-		key = strings.TrimPrefix(key, "rabbit.")
-	}
+	path, key := app+"."+name, termKey(app, name)
 	w.write(path, key, value)
 	roots := []string{key}
 	switch path {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -86,6 +87,19 @@ func (f *rabbitFiles) shellVariable(place, text string) shellVariable {
 	return v
 }
 
+// RabbitDataFolders returns the absolute paths in RABBITMQ_MNESIA_BASE and RABBITMQ_MNESIA_DIR, or "".
+func RabbitDataFolders(src Sources) (base, node string) {
+	f := newRabbitFiles(&Config{}, src)
+	_ = f.readEnvFile() // Load reports what is wrong with it
+	folder := func(name string) string {
+		if dir := f.variable(name); path.IsAbs(dir) {
+			return path.Clean(dir)
+		}
+		return ""
+	}
+	return folder("MNESIA_BASE"), folder("MNESIA_DIR")
+}
+
 // readListener adds the address of the variables. As in RabbitMQ, a listener in a file replaces it.
 func (f *rabbitFiles) readListener() {
 	ip, port := f.variable("NODE_IP_ADDRESS"), f.variable("NODE_PORT")
@@ -148,9 +162,15 @@ func (f *rabbitFiles) classifyVariables() {
 			}
 		}
 	}
+	folders := "QUORUM_DIR STREAM_DIR"
+	for _, name := range []string{"MNESIA_BASE", "MNESIA_DIR"} {
+		if f.src.RabbitDir == "" || !path.IsAbs(f.variable(name)) { // else the image keeps its data there
+			folders += " " + name
+		}
+	}
 	for _, group := range []struct{ why, names string }{
 		{"warren has clusters of its own", "NODENAME USE_LONGNAME ERLANG_COOKIE DIST_PORT"},
-		{"the setting data says where the data directory is", "MNESIA_BASE MNESIA_DIR QUORUM_DIR STREAM_DIR"},
+		{"the setting data says where the data directory is", folders},
 		{"the log goes to standard error, or to --log-file", "LOG LOGS LOG_BASE"},
 		{"warren loads no plugins", "PLUGINS_DIR PLUGINS_EXPAND_DIR"},
 		{"warren has no feature flags", "FEATURE_FLAGS FEATURE_FLAGS_FILE"},
@@ -169,6 +189,7 @@ func (f *rabbitFiles) classifyVariables() {
 
 // readErlangArgs reads the command line of Erlang, where "-rabbit KEY TERM" is a setting.
 func (f *rabbitFiles) readErlangArgs() error {
+	ofFiles := slices.Clone(f.entries)
 	for _, name := range []string{"SERVER_ERL_ARGS", "SERVER_ADDITIONAL_ERL_ARGS", "SERVER_START_ARGS"} {
 		place := rabbitPrefix + name
 		for words := strings.Fields(unquote(f.variable(name))); len(words) > 0; {
@@ -178,7 +199,7 @@ func (f *rabbitFiles) readErlangArgs() error {
 			}
 			switch flag := words[0]; {
 			case strings.HasPrefix(flag, "-rabbit") || flag == "-ssl":
-				if err := f.readErlangPairs(place, flag[1:], words[1:n]); err != nil {
+				if err := f.readErlangPairs(place, flag[1:], words[1:n], ofFiles); err != nil {
 					return err
 				}
 			case !erlangFlag.MatchString(flag):
@@ -204,7 +225,9 @@ func unquote(text string) string {
 	return text
 }
 
-func (f *rabbitFiles) readErlangPairs(place, app string, words []string) error {
+// readErlangPairs reads the settings of one application. As in RabbitMQ, those of a plugin replace what
+// the files say, and those of rabbit itself give way to it.
+func (f *rabbitFiles) readErlangPairs(place, app string, words []string, ofFiles []rabbitEntry) error {
 	const mostWords = 200 // of one term, which is parsed again for each
 	for len(words) > 0 {
 		var value erlterm.Term
@@ -215,7 +238,12 @@ func (f *rabbitFiles) readErlangPairs(place, app string, words []string) error {
 			}
 			value, _ = erlterm.ParseValue(strings.Join(words[1:n], " ")) // more words may complete it
 		}
-		f.putTerm(func(erlterm.Term) string { return place }, app, words[0], value)
+		key := termKey(app, words[0])
+		if i := slices.IndexFunc(ofFiles, func(e rabbitEntry) bool { return isUnder(e.key, key) }); i >= 0 && app == "rabbit" {
+			f.note(place, key, "as in RabbitMQ, "+ofFiles[i].place+" replaces it")
+		} else {
+			f.putTerm(func(erlterm.Term) string { return place }, app, words[0], value)
+		}
 		words = words[n:]
 	}
 	return nil

@@ -69,7 +69,7 @@ func ping(c *call) error {
 	var answer *mgmtclient.StatusError
 	switch {
 	case err == nil:
-		return c.say("%s answers", c.broker())
+		return c.say("%s answers", c.api.Address())
 	case !errors.As(err, &answer):
 		return err
 	case answer.Code == http.StatusServiceUnavailable:

@@ -4,9 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"regexp"
 	"slices"
 
+	"github.com/warrenmq/warren/internal/cli/config"
+	"github.com/warrenmq/warren/internal/cli/local"
 	brokerstatus "github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/mgmt/definitions"
 )
@@ -27,8 +30,11 @@ func pluginFlags() []flag {
 // on working. What some plugins of RabbitMQ do is part of this broker. They count as
 // enabled, so that Ansible sees nothing to change. So do plugins that nobody needs here.
 func plugins(c *call) error {
-	names := c.args[1:]
-	switch action := c.arg(0); action {
+	action, names := c.arg(0), c.args[1:]
+	if slices.Contains([]string{"enable", "set", "disable"}, action) && local.InImage() && !local.Usual().BrokerRuns(c.ctx()) {
+		return c.preparePlugins(action, names)
+	}
+	switch action {
 	case "list":
 		return c.listPlugins()
 	case "enable", "set", "is_enabled":
@@ -61,6 +67,37 @@ func plugins(c *call) error {
 	default:
 		return c.usage("ACTION is list, is_enabled, enable, disable or set, not %q", action)
 	}
+}
+
+// preparePlugins is for the command of a container that enables plugins and then starts the broker. The
+// broker opens ports by that list, and names what it lacks.
+func (c *call) preparePlugins(action string, names []string) error {
+	for _, name := range names {
+		if !regexp.MustCompile(`^[a-z]\w*$`).MatchString(name) {
+			return c.usage("%q is not the name of a plugin", name)
+		}
+	}
+	// Most plugins work whether or not they are in the list. Leaving them out spares a user who cannot write it.
+	counting := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		_, missing := definitions.MissingPlugin(name)
+		return !missing && !regexp.MustCompile(`_(management|top|prometheus|stomp)$`).MatchString(name)
+	})
+	err := config.ChangePlugins(config.Sources{Getenv: os.LookupEnv, RabbitDir: local.RabbitFiles}, func(enabled []string) []string {
+		switch {
+		case action == "enable":
+			return append(enabled, counting...)
+		case action == "set" || c.is("all"):
+			return counting
+		}
+		return slices.DeleteFunc(enabled, func(name string) bool {
+			needsManagement := regexp.MustCompile(`_(management|top|tracing)$`).MatchString(name)
+			return slices.Contains(names, name) || needsManagement && slices.Contains(names, "rabbitmq_management")
+		})
+	})
+	if err != nil {
+		return fmt.Errorf("the list of plugins cannot be changed: %w", err)
+	}
+	return c.say("the broker reads the list of plugins when it starts, and names those that it lacks")
 }
 
 func (c *call) listPlugins() error {

@@ -86,7 +86,8 @@ func setMemoryLimit(c *call) error {
 	if err != nil {
 		return err
 	}
-	if bytes == 0 {
+	// Scripts raise the alarm with a limit that no RabbitMQ is ever below. An empty broker here would be.
+	if bytes < 1<<20 {
 		return c.setRuntime("memory_limit", 0, "publishers are blocked")
 	}
 	return c.setRuntime("memory_limit", bytes, "publishers are blocked above "+size(json.Number(strconv.FormatInt(bytes, 10))))

@@ -42,17 +42,9 @@ func (o *options) preferSocket(cmd *cobra.Command, api *mgmtclient.Client) *loca
 // asRabbit reports whether the program was called by the name of one of RabbitMQ's tools.
 func (o *options) asRabbit() bool { return o.script != "" }
 
-// broker names the broker that has answered.
-func (c *call) broker() string {
-	if _, elsewhere := c.socket.Used(); elsewhere {
-		return "the broker on this machine"
-	}
-	return c.api.Address()
-}
-
 // actingUser returns the user as whom the broker has carried out a request, or "" if that is nobody with permissions of their own.
 func (c *call) actingUser() (string, error) {
-	if used, _ := c.socket.Used(); !used {
+	if !c.socket.Used() {
 		return c.user, nil
 	}
 	who, err := c.api.Object(c.ctx(), path("whoami"))
@@ -68,8 +60,8 @@ func appVerbs() []Verb {
 		return func(c *call) error {
 			err := c.api.Send(c.ctx(), mgmtclient.Request{Method: http.MethodPost, Path: path}, nil)
 			var answer *mgmtclient.StatusError
-			switch used, _ := c.socket.Used(); {
-			case !used:
+			switch {
+			case !c.socket.Used():
 				return errors.New("no local socket was used: run this on the broker's machine, as its user or as root, without --url and $" + connect.URLEnv)
 			case errors.As(err, &answer):
 				return errors.New(answer.Reason)

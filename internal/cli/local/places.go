@@ -13,8 +13,33 @@ import (
 // ImageEnv is set in the container image.
 const ImageEnv = "WARREN_IMAGE"
 
-// imageUser is the user that the container image runs as, unless it is told otherwise.
-const imageUser = 10001
+// RunAsEnv names the user that a broker in the image becomes if it starts as root: UID or UID:GID.
+const RunAsEnv = "WARREN_RUN_AS"
+
+// RabbitFiles is where the image has RabbitMQ's configuration.
+const RabbitFiles = "/etc/rabbitmq"
+
+// Account is a user with a group.
+type Account struct{ User, Group int }
+
+// ImageAccounts returns whom a broker in the image may become if it starts as root: the account in RunAsEnv, or else the
+// image's own and those of RabbitMQ's images, Debian's and Alpine's.
+func ImageAccounts() ([]Account, error) {
+	named := os.Getenv(RunAsEnv)
+	if named == "" {
+		return []Account{{10001, 10001}, {999, 999}, {100, 101}}, nil
+	}
+	user, group, both := strings.Cut(named, ":")
+	if !both {
+		group = user
+	}
+	uid, userErr := strconv.ParseUint(user, 10, 31)
+	gid, groupErr := strconv.ParseUint(group, 10, 31)
+	if userErr != nil || groupErr != nil {
+		return nil, fmt.Errorf("%s: want numbers, UID or UID:GID, not %.40q", RunAsEnv, named)
+	}
+	return []Account{{int(uid), int(gid)}}, nil
+}
 
 // InImage reports whether this process runs in the container image.
 func InImage() bool { return os.Getenv(ImageEnv) != "" }
@@ -34,7 +59,10 @@ type Places struct {
 func Usual() Places {
 	p := Places{Service: "/run/warren", Shared: []string{"/tmp", "/dev/shm"}, Trusted: []int{os.Geteuid()}}
 	if os.Geteuid() == 0 && InImage() {
-		p.Trusted = append(p.Trusted, imageUser)
+		accounts, _ := ImageAccounts() // with an error, no broker has started
+		for _, a := range accounts {
+			p.Trusted = append(p.Trusted, a.User)
+		}
 		if first, err := os.Stat("/proc/1"); err == nil { // the user that the container was started as
 			p.Trusted = append(p.Trusted, Owner(first))
 		}

@@ -12,6 +12,8 @@ import (
 const (
 	// UserHeader names a user to act as, if the broker has such an administrator.
 	UserHeader = "Warren-User"
+	// StoppedHeader is in the answers of a process whose broker is stopped.
+	StoppedHeader = "Warren-Stopped"
 	// StopPath and StartPath, below /api, stop and start the broker inside its process.
 	StopPath, StartPath = "/warren/stop-app", "/warren/start-app"
 )
@@ -29,11 +31,20 @@ type Transport struct {
 	Network http.RoundTripper
 
 	used      bool
-	elsewhere bool
+	notAtPort bool
 }
 
-// Used reports whether a request went to a socket, and whether that of a broker with another port than Port.
-func (t *Transport) Used() (used, elsewhere bool) { return t.used, t.elsewhere }
+// Used reports whether a request went to a socket.
+func (t *Transport) Used() bool { return t.used }
+
+// Address names the broker in messages if the address of its API would mislead: nothing listens there, because the broker has
+// another port or is stopped. Otherwise it returns "".
+func (t *Transport) Address() string {
+	if t.notAtPort {
+		return "the broker on this machine"
+	}
+	return ""
+}
 
 type loginKey struct{}
 
@@ -55,7 +66,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return nil, fmt.Errorf("%d brokers run on this machine: choose one with --api", len(found))
 	}
-	t.used, t.elsewhere = true, elsewhere
+	t.used, t.notAtPort = true, elsewhere
 	r = r.Clone(r.Context())
 	if at := strings.Index(r.URL.EscapedPath(), "/api/"); at > 0 { // a prefix of the API is for the network only
 		if plain, err := r.URL.Parse(r.URL.EscapedPath()[at:]); err == nil {
@@ -70,13 +81,24 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	answer, err := once.RoundTrip(r)
 	if err != nil {
 		found[0].Close()
+		return nil, err
 	}
-	return answer, err
+	t.notAtPort = t.notAtPort || answer.Header.Get(StoppedHeader) != ""
+	return answer, nil
 }
 
 // CloseIdleConnections is what http.Client calls by this name.
 func (t *Transport) CloseIdleConnections() {
 	(&http.Client{Transport: t.Network}).CloseIdleConnections()
+}
+
+// BrokerRuns reports whether a broker in this network has a socket.
+func (p Places) BrokerRuns(ctx context.Context) bool {
+	found := p.dial(ctx, networkPrefix())
+	for _, nc := range found {
+		nc.Close()
+	}
+	return len(found) > 0
 }
 
 // dial connects to all trusted sockets whose names begin with prefix.

@@ -22,7 +22,7 @@ const (
 	ownVolume    = "/var/lib/warren"
 	rabbitVolume = "/var/lib/rabbitmq"
 	rabbitData   = rabbitVolume + "/mnesia"
-	rabbitFiles  = "/etc/rabbitmq"
+	rabbitFiles  = local.RabbitFiles
 	ourFolder    = "warren" // in RabbitMQ's places
 	imageMetrics = ":15692"
 )
@@ -31,7 +31,8 @@ const (
 type volumes struct {
 	root    string // "" outside of tests
 	mounted []string
-	base    string // RABBITMQ_MNESIA_BASE, if it is in a volume
+	// Where RabbitMQ is told to keep the data of all nodes and that of this node, or "".
+	base, node string
 }
 
 func mountedVolumes() volumes {
@@ -39,14 +40,44 @@ func mountedVolumes() volumes {
 	table, _ := os.ReadFile("/proc/self/mountinfo") // without it, only data that exists is found
 	for line := range strings.Lines(string(table)) {
 		if fields := strings.Fields(line); len(fields) > 4 {
-			v.mounted = append(v.mounted, fields[4])
+			v.mounted = append(v.mounted, strings.ReplaceAll(fields[4], `\040`, " "))
 		}
 	}
-	base := filepath.Clean(os.Getenv("RABBITMQ_MNESIA_BASE"))
-	if slices.ContainsFunc(v.mounted, func(at string) bool { return strings.HasPrefix(base+"/", at+"/") }) && filepath.IsAbs(base) {
-		v.base = base
-	}
+	v.base, v.node = config.RabbitDataFolders(config.Sources{Getenv: os.LookupEnv, RabbitDir: rabbitFiles})
 	return v
+}
+
+// volumeOf returns where the volume is mounted that has a folder, or "" if it is in the container itself.
+func (v volumes) volumeOf(dir string) (at string) {
+	for _, m := range v.mounted {
+		if len(m) > len(at) && strings.HasPrefix(dir+"/", m+"/") {
+			at = m
+		}
+	}
+	return at
+}
+
+// nodeFolder returns the folder of RabbitMQ's node, if it is named or has a volume of its own.
+func (v volumes) nodeFolder() string {
+	for _, m := range v.mounted {
+		if v.node == "" && filepath.Dir(m) == cmp.Or(v.base, rabbitData) && strings.Contains(filepath.Base(m), "@") {
+			return m
+		}
+	}
+	return v.node
+}
+
+// rabbitPlace returns the folder in the user's volume that is to hold ourFolder, or "" if there is no such volume. That is the
+// volume in which RabbitMQ would keep its data. Where there is a choice, the folder is outside of that of RabbitMQ's node.
+func (v volumes) rabbitPlace() string {
+	node := v.nodeFolder()
+	at := cmp.Or(v.volumeOf(node), v.volumeOf(v.base), v.volumeOf(rabbitData))
+	for _, dir := range []string{v.base, rabbitVolume, rabbitData, node} {
+		if at != "" && v.volumeOf(dir) == at {
+			return dir
+		}
+	}
+	return ""
 }
 
 // rabbitDir returns where RabbitMQ's files are read without being named.
@@ -65,7 +96,9 @@ func (v volumes) dataDirectory(configured string) (dir string, others []string) 
 		return configured, nil
 	}
 	var found []string
-	for _, dir := range []string{cmp.Or(v.base, rabbitData) + "/" + ourFolder, rabbitData + "/" + ourFolder, rabbitVolume + "/" + ourFolder, configured, ownVolume, below} {
+	place := v.rabbitPlace()
+	for _, dir := range []string{cmp.Or(place, rabbitData) + "/" + ourFolder, cmp.Or(v.base, rabbitData) + "/" + ourFolder,
+		rabbitData + "/" + ourFolder, rabbitVolume + "/" + ourFolder, configured, ownVolume, below} {
 		if v.hasData(dir) && !slices.Contains(found, dir) {
 			found = append(found, dir)
 		}
@@ -73,13 +106,8 @@ func (v volumes) dataDirectory(configured string) (dir string, others []string) 
 	if len(found) > 0 {
 		return found[0], found[1:]
 	}
-	if v.base != "" {
-		return v.base + "/" + ourFolder, nil
-	}
-	for _, at := range []string{rabbitData, rabbitVolume} {
-		if slices.Contains(v.mounted, at) {
-			return at + "/" + ourFolder, nil
-		}
+	if place != "" {
+		return place + "/" + ourFolder, nil
 	}
 	if info, err := os.Stat(v.root + ownVolume); err == nil && info.Mode()&fs.ModeSticky != 0 && local.Owner(info) != os.Geteuid() {
 		return below, nil // any user can write to a new volume, and only its owner can end that
@@ -103,8 +131,11 @@ func (v volumes) hasData(dir string) bool {
 
 // hasRabbitData reports whether a RabbitMQ has left its files.
 func (v volumes) hasRabbitData() bool {
-	entries, err := os.ReadDir(v.root + cmp.Or(v.base, rabbitData))
-	return os.IsPermission(err) || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.Contains(e.Name(), "@") })
+	node := v.nodeFolder()
+	entries, err := os.ReadDir(v.root + cmp.Or(node, v.base, rabbitData))
+	return os.IsPermission(err) || slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		return strings.Contains(e.Name(), "@") || node != "" && e.Name() != ourFolder && e.Name() != "lost+found"
+	})
 }
 
 // fitImage applies the defaults of the image that depend on the container. named: a flag or a variable names the data directory.
@@ -135,18 +166,22 @@ func fitImage(c *config.Config, v volumes, named bool) (start func(*slog.Logger)
 		for _, other := range others {
 			logger.Warn("another directory has data too, which is not used; WARREN_DATA chooses one", "used", c.Data, "unused", other)
 		}
-		if c.Data != "" && c.Data != v.base+"/"+ourFolder && !strings.HasPrefix(c.Data, rabbitVolume+"/") && (slices.Contains(v.mounted, rabbitVolume) || slices.Contains(v.mounted, rabbitData)) {
-			logger.Warn("the data is not in the volume at "+rabbitVolume+", and lasts only as long as the volume that it is in", "data", c.Data)
+		switch at, named := v.volumeOf(v.rabbitPlace()), cmp.Or(v.node, v.base); {
+		case c.Data == "":
+		case at != "" && v.volumeOf(c.Data) != at:
+			logger.Warn("the data is not in the volume at "+at+", and lasts only as long as the volume that it is in", "data", c.Data)
+		case named != "" && v.volumeOf(named) == "":
+			logger.Warn("RABBITMQ_MNESIA_BASE or RABBITMQ_MNESIA_DIR names a folder that is in no volume, so it is not used", "folder", named, "data", c.Data)
 		}
 		if v.hasRabbitData() {
 			logger.Warn("RabbitMQ's files are left untouched, and its users, permissions, queues and messages are NOT in this broker; "+
-				"to move them, start RabbitMQ on this volume again, with its old host name, and run 'warren migrate' (see warren migrate --help)", "files", cmp.Or(v.base, rabbitData))
+				"to move them, start RabbitMQ on this volume again, with its old host name, and run 'warren migrate' (see warren migrate --help)", "files", cmp.Or(v.node, v.base, rabbitData))
 		}
 	}
 }
 
-// volumeHint says how a container gets to write to a volume at RabbitMQ's place. RabbitMQ's image starts as root and takes the
-// volume over; ours does not.
+// volumeHint says how a container gets to write to a volume at RabbitMQ's place. One that starts as root needs no hint, see
+// LeaveRoot.
 func volumeHint(dir string) string {
 	if !local.InImage() || !strings.HasPrefix(dir, rabbitVolume+"/") {
 		return ""

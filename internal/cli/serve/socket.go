@@ -51,8 +51,10 @@ func (a *app) serveSocket(open *listeners) (end func()) {
 		case a.door.Load() != nil:
 			toBroker.ServeHTTP(w, r)
 		case path == "/livez": // the process is as it should be
+			w.Header().Set(local.StoppedHeader, "true")
 			w.WriteHeader(http.StatusNoContent)
 		default:
+			w.Header().Set(local.StoppedHeader, "true")
 			answerOrder(w, http.StatusServiceUnavailable, errors.New("the broker is stopped: rabbitmqctl start_app starts it"))
 		}
 	})}

@@ -85,7 +85,12 @@ func New(c Config) (*Client, error) {
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Address returns the address of the API without the password, for messages.
-func (c *Client) Address() string { return c.base.String() }
+func (c *Client) Address() string {
+	if other, ok := c.http.Transport.(interface{ Address() string }); ok && other.Address() != "" { // see Through
+		return other.Address()
+	}
+	return c.base.String()
+}
 
 // Host returns the host of the API.
 func (c *Client) Host() string { return c.base.Hostname() }
