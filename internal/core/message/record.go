@@ -76,6 +76,16 @@ func (r Record) AppendBody(dst []byte) []byte {
 	return dst
 }
 
+// CutBody passes the body to take, part by part, and returns the record without it. That record still says how large
+// the body is.
+func (r Record) CutBody(take func(part []byte)) Record {
+	head := r.headerAt() + frameLen(r[r.headerAt():])
+	for at := head; at < len(r); at += frameLen(r[at:]) {
+		take(r[at+wire.FrameHeaderSize : at+frameLen(r[at:])-1])
+	}
+	return r[:head:head]
+}
+
 // Target is the receiver of frames: a channel, and the receiver's frame_max in bytes (0 for
 // no limit).
 type Target struct {
