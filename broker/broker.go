@@ -28,6 +28,7 @@ type Broker struct {
 	engine     *engine.Engine
 	server     *server.Server
 	amqp091    *amqp091.Protocol
+	stomp      *stompListeners
 	users      *auth.Users
 	management *management
 	shovels    shovel.Shovels // nil without shovels
@@ -66,6 +67,10 @@ func Open(c Config) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
+	stomp, err := c.stompListeners()
+	if err != nil {
+		return nil, err
+	}
 	backends, err := c.authBackends()
 	if err != nil {
 		return nil, err
@@ -78,7 +83,7 @@ func Open(c Config) (*Broker, error) {
 	if c.Clock != nil {
 		ec.Clock = c.Clock
 	}
-	b := &Broker{done: make(chan struct{}), failed: make(chan struct{}), logger: c.Logger, logTail: tail, defaultQueueType: c.DefaultQueueType, tls: c.TLS, mechanisms: &c.Mechanisms, certificates: certificates}
+	b := &Broker{done: make(chan struct{}), failed: make(chan struct{}), logger: c.Logger, logTail: tail, defaultQueueType: c.DefaultQueueType, tls: c.TLS, mechanisms: &c.Mechanisms, certificates: certificates, stomp: stomp}
 	if b.logger == nil {
 		b.logger = slog.New(slog.DiscardHandler)
 	}
@@ -135,8 +140,12 @@ func Open(c Config) (*Broker, error) {
 func (b *Broker) Serve(l net.Listener) error { return b.serve(l, nil) }
 
 func (b *Broker) serve(l net.Listener, config *tls.Config) error {
-	b.warnOfExposure(l.Addr(), config != nil)
-	err := b.server.Serve(l, b.transport(config), b.amqp091)
+	return b.serveProtocol(l, b.transport(config), b.amqp091)
+}
+
+func (b *Broker) serveProtocol(l net.Listener, t server.Transport, p server.Protocol) error {
+	b.warnOfExposure(l.Addr(), t.TLS != nil)
+	err := b.server.Serve(l, t, p)
 	if errors.Is(err, server.ErrClosed) {
 		return ErrClosed
 	}

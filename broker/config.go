@@ -131,6 +131,9 @@ type Config struct {
 	// MetricsTLS configures ServeMetricsTLS. In both, ClientCertificates is about HTTP clients, and
 	// a certificate only lets a client connect: it logs in nobody.
 	ManagementTLS, MetricsTLS TLS
+	// STOMP configures ServeSTOMP and its variants, and WebSTOMP adds to that for WebSocket.
+	STOMP    STOMP
+	WebSTOMP WebSTOMP
 	// HTTPRules restrict the management API.
 	HTTPRules HTTPRules
 

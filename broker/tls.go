@@ -78,8 +78,8 @@ const (
 // ErrNoTLS is returned by methods that need Config.TLS when it is not set.
 var ErrNoTLS = errors.New("broker: Config.TLS has no certificate")
 
-// certificates has the files of Config.TLS, ManagementTLS and MetricsTLS.
-type certificates struct{ amqp, management, metrics secured }
+// certificates has the files of Config.TLS, ManagementTLS, MetricsTLS and WebSTOMP.TLS.
+type certificates struct{ amqp, management, metrics, webSTOMP secured }
 
 // secured is what a kind of listeners needs for TLS. Without TLS, the Keeper is nil.
 type secured struct {
@@ -91,7 +91,7 @@ func (c *Config) openCertificates() (all certificates, err error) {
 	for _, x := range []struct {
 		settings *TLS
 		opened   *secured
-	}{{&c.TLS, &all.amqp}, {&c.ManagementTLS, &all.management}, {&c.MetricsTLS, &all.metrics}} {
+	}{{&c.TLS, &all.amqp}, {&c.ManagementTLS, &all.management}, {&c.MetricsTLS, &all.metrics}, {&c.WebSTOMP.TLS, &all.webSTOMP}} {
 		if x.opened.Keeper, err = x.settings.open(); err != nil {
 			return all, err
 		}
@@ -105,7 +105,7 @@ func (c *Config) openCertificates() (all certificates, err error) {
 
 // keepers returns each Keeper once.
 func (c *certificates) keepers() []*certificate.Keeper {
-	all := slices.Compact([]*certificate.Keeper{c.amqp.Keeper, c.management.Keeper, c.metrics.Keeper})
+	all := slices.Compact([]*certificate.Keeper{c.amqp.Keeper, c.management.Keeper, c.metrics.Keeper, c.webSTOMP.Keeper})
 	return slices.DeleteFunc(all, func(k *certificate.Keeper) bool { return k == nil })
 }
 
