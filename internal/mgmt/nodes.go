@@ -1,11 +1,14 @@
 package mgmt
 
 import (
+	"maps"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/mgmt/definitions"
 	"github.com/warrenmq/warren/internal/mgmt/httpapi"
 	"github.com/warrenmq/warren/internal/platform/descriptors"
@@ -43,6 +46,12 @@ func (q *request) nodeRow() object {
 	for _, name := range []string{"AMQPLAIN", "PLAIN"} {
 		mechanisms = append(mechanisms, object{{"name", name}, {"description", "SASL " + name + " authentication mechanism"}, {"enabled", true}})
 	}
+	plugins, switched := definitions.BuiltInPlugins(), definitions.ProtocolPlugins()
+	for _, name := range slices.Sorted(maps.Keys(switched)) {
+		if slices.ContainsFunc(q.api.Listeners(), func(l status.Listener) bool { return slices.Contains(switched[name].Listeners, l.Protocol) }) {
+			plugins = append(plugins, name)
+		}
+	}
 	o := object{
 		{"name", q.api.NodeName}, {"type", "disc"}, {"running", n.Failed == nil}, {"being_drained", q.api.Maintenance.Draining()}, {"partitions", []any{}},
 		{"os_pid", itoa(os.Getpid())}, {"uptime", q.api.Now().Sub(n.Started).Milliseconds()}, {"processors", runtime.NumCPU()},
@@ -50,7 +59,7 @@ func (q *request) nodeRow() object {
 		{"mem_limit", n.MemoryLimitBytes}, {"mem_alarm", n.MemoryAlarm},
 		{"disk_free_limit", n.DiskFreeLimit}, {"disk_free_alarm", n.DiskAlarm},
 		{"exchange_types", exchangeTypes()}, {"auth_mechanisms", mechanisms}, {"applications", []any{}},
-		{"contexts", q.contexts(false)}, {"log_files", q.api.Process.logFiles()}, {"config_files", []any{}}, {"enabled_plugins", definitions.BuiltInPlugins()},
+		{"contexts", q.contexts(false)}, {"log_files", q.api.Process.logFiles()}, {"config_files", []any{}}, {"enabled_plugins", plugins},
 		{"db_dir", n.Dir}, {"net_ticktime", 60}, {"rabbitmq_version", q.api.Identity.Version}, {"warren_version", q.api.Identity.Warren},
 		{"erlang_version", runtime.Version()}, {"erlang_full_version", "no Erlang: " + runtime.Version()}, {"crypto_lib_version", "Go crypto"},
 		{"fd_total", maxFiles}, {"sockets_total", maxFiles}, {"proc_total", processLimit}, {"cluster_links", []any{}}, {"metrics_gc_queue_length", object{}},

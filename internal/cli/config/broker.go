@@ -69,6 +69,8 @@ func (c *Config) Broker(logger *slog.Logger, version string) broker.Config {
 		TLS:              c.TLS.broker(),
 		ManagementTLS:    c.ManagementTLS.broker(),
 		MetricsTLS:       c.MetricsTLS.broker(),
+		STOMP:            c.STOMP.Clients,
+		WebSTOMP:         c.STOMP.web(),
 		HTTPRules:        c.HTTP,
 		Mechanisms:       c.Mechanisms,
 		ProxyProtocol:    c.ProxyProtocol,

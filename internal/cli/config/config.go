@@ -18,6 +18,7 @@ type Config struct {
 	TLS        TLS
 	// ManagementTLS and MetricsTLS are for listeners with settings of their own. Their addresses are in TLS.
 	ManagementTLS, MetricsTLS TLS
+	STOMP                     STOMP
 	HTTP                      broker.HTTPRules
 	Mechanisms                []string // of SASL; none: all
 	Cluster                   Cluster
@@ -134,6 +135,7 @@ func base() *Config {
 		TLS:            defaultTLS(),
 		ManagementTLS:  defaultTLS(),
 		MetricsTLS:     defaultTLS(),
+		STOMP:          defaultSTOMP(),
 		Data:           DefaultData,
 		Vhosts:         d.VHosts,
 		LoopbackUsers:  d.LoopbackUsers,
@@ -194,7 +196,10 @@ func (c *Config) check() error {
 	if err := c.Cluster.check(c); err != nil {
 		return err
 	}
-	return c.TLS.check(c)
+	if err := c.TLS.check(c); err != nil {
+		return err
+	}
+	return c.STOMP.check(c)
 }
 
 // putUser adds a user, or replaces the one with the same name.

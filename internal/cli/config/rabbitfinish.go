@@ -31,6 +31,8 @@ type rabbitConf struct {
 	metricsTLS                 rabbitTLS
 	noMetrics                  bool
 
+	stomp rabbitSTOMP
+
 	mechanisms      []string // those that warren has
 	mechanismsGiven bool
 	levelRank       int // of the key that has set the level of the log
@@ -82,7 +84,7 @@ func (r *rabbitConf) noListeners(value string, none *bool) error {
 
 func (r *rabbitConf) finish() error {
 	r.place = r.file
-	for _, step := range []func() error{r.putListeners, r.putHTTP, r.putTLS, r.putMechanisms, r.putUser, r.putBackends, r.putOAuth2} {
+	for _, step := range []func() error{r.putListeners, r.putHTTP, r.putSTOMP, r.putTLS, r.putMechanisms, r.putUser, r.putBackends, r.putOAuth2} {
 		if err := step(); err != nil {
 			return fmt.Errorf("%s: %w", r.file, err)
 		}

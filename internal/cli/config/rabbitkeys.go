@@ -54,7 +54,7 @@ const toStderr = "the log goes to standard error, or to --log-file"
 
 // rabbitSettings returns the classes of all keys.
 func rabbitSettings() []rabbitSetting {
-	return slices.Concat(rabbitListeners(), rabbitCertificateLogin(), rabbitHTTPListeners(),
+	return slices.Concat(rabbitListeners(), rabbitCertificateLogin(), rabbitHTTPListeners(), rabbitSTOMPKeys(),
 		rabbitUsers(), rabbitAuth(), rabbitOAuth2(), rabbitHTTPRules(), rabbitLimits(), rabbitLogs(), rabbitRefused(), rabbitIgnored())
 }
 

@@ -72,7 +72,7 @@ func rabbitIgnored() (all []rabbitSetting) {
 			distribution.* queue_master_locator queue_leader_locator mirroring_sync_batch_size mirroring_sync_max_throughput delegate_count
 			aws.* stream.replication.*`},
 		{"warren does not take names and tags from this file", "cluster_name cluster_tags.* node_tags.*"},
-		{"warren does not speak this protocol", `mqtt.* stomp.* web_mqtt.* web_stomp.* amqp1_0.* amqp10_client.* stream.*
+		{"warren does not speak this protocol", `mqtt.* web_mqtt.* amqp1_0.* amqp10_client.* stream.*
 			session_max_per_connection link_max_per_session`},
 		{"warren has no such plugin", "federation.* tracing.* message_interceptors.* channel_interceptor.*"},
 		{"warren's shovels have no such setting", "shovel.*"},

@@ -67,12 +67,13 @@ func TestEveryKeyHasAClass(t *testing.T) {
 	guarding := regexp.MustCompile(`ssl|tls|auth|pass|secret|verify|cert|crl|cipher|user|permi|restrict|limit|max|allow|disable|require|polic|prevent|\.ip$`)
 	harmless := regexp.MustCompile(`^(` + strings.Join([]string{
 		// There is no such listener, client or file.
-		`(web_)?(mqtt|stomp)\.|stream\.|amqp1_?0|(session|link)_max|cluster_formation\.|distribution\.|tracing\.|log\.|definitions\.(tls|https)\.`,
+		`(web_)?mqtt\.|stream\.|amqp1_?0|(session|link)_max|cluster_formation\.|distribution\.|tracing\.|log\.|definitions\.(tls|https)\.`,
 		`anonymous_login_pass|ssl_allow_poodle_attack|ssl_options\.crl_sources`,
 		// These tune, and admit nobody.
 		`raft\.|quorum_queue\.|mnesia_|mirroring_|shovel\.|credentials_obfuscation\.|initial_frame_max|num_acceptors|ssl_handshake_timeout`,
 		`management(_agent)?\.(disable_(stats|metrics)|sample_retention)|management\.cors\.`,
 		`.*\.(max_keepalive|backlog|compress|\w+_timeout|honor_\w+_order|dh|dhfile|log_alert|log_level|bypass_pem_cache)$`,
+		`(web_)?stomp\.num_acceptors|web_stomp\.cowboy_opts\.`,
 		// The broker is as strict as any value of these, or they only say how the page finds the provider.
 		`auth_cache\.cache_module|auth_http\.authorization_failure_disclosure|auth_ldap\.(log|ssl_options|connection_pool_size)$`,
 		`auth_\w+\.(ssl_options|https)\.(client_renegotiation|secure_renegotiate|reuse_sessions|fail_if_no_peer_cert|hostname_verification)$`,

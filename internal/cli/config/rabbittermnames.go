@@ -16,6 +16,16 @@ rabbitmq_auth_backend_cache auth_cache
 rabbitmq_auth_backend_http auth_http
 rabbitmq_auth_backend_ldap auth_ldap
 rabbitmq_auth_backend_oauth2 auth_oauth2
+rabbitmq_stomp stomp
+rabbitmq_stomp.tcp_listeners stomp.listeners.tcp
+rabbitmq_stomp.ssl_listeners stomp.listeners.ssl
+rabbitmq_stomp.default_user.login stomp.default_user
+rabbitmq_stomp.default_user.passcode stomp.default_pass
+rabbitmq_web_stomp web_stomp
+rabbitmq_web_stomp.tcp_config web_stomp.tcp
+rabbitmq_web_stomp.ssl_config web_stomp.ssl
+rabbitmq_web_stomp.cowboy_ws_opts web_stomp.ws_opts
+rabbitmq_web_stomp.strict_transport_security web_stomp.hsts.policy
 rabbit.tcp_listeners listeners.tcp
 rabbit.ssl_listeners listeners.ssl
 rabbit.num_tcp_acceptors num_acceptors.tcp
@@ -96,14 +106,16 @@ func idleTerm(path string) (why string) {
 			rabbitmq_management.sample_retention_policies rabbitmq_management.management_db_cache_multiplier
 			rabbitmq_management.process_stats_gc_timeout rabbitmq_management.stats_event_max_backlog
 			rabbitmq_management_agent.force_fine_statistics rabbitmq_management_agent.rates_mode
-			rabbitmq_auth_backend_cache.cache_module_args rabbitmq_shovel.defaults`},
+			rabbitmq_auth_backend_cache.cache_module_args rabbitmq_shovel.defaults
+			rabbitmq_stomp.tcp_listen_options rabbitmq_stomp.num_tcp_acceptors rabbitmq_stomp.num_ssl_acceptors rabbitmq_stomp.trailing_lf
+			rabbitmq_web_stomp.num_tcp_acceptors rabbitmq_web_stomp.num_ssl_acceptors rabbitmq_web_stomp.cowboy_opts rabbitmq_web_stomp.sockjs_opts`},
 		{"the log goes to standard error, or to --log-file, and log.level says how much", `lager sasl syslog rabbit.log_levels rabbit.log_root
 			rabbit.log.syslog rabbit.log.exchange rabbit.log.journald rabbit.log.console.formatter rabbit.log.file.formatter
 			rabbit.log.file.date rabbit.log.file.size rabbit.log.file.count`},
 		{"warren has clusters of its own", `rabbit.cluster_nodes rabbit.cluster_formation rabbit.cluster_partition_handling
 			rabbit.quorum_cluster_size autocluster rabbitmq_peer_discovery_aws rabbitmq_peer_discovery_consul
 			rabbitmq_peer_discovery_etcd rabbitmq_peer_discovery_k8s`},
-		{"warren does not speak this protocol", "rabbitmq_mqtt rabbitmq_web_mqtt rabbitmq_stomp rabbitmq_web_stomp rabbitmq_amqp1_0 rabbitmq_stream"},
+		{"warren does not speak this protocol", "rabbitmq_mqtt rabbitmq_web_mqtt rabbitmq_amqp1_0 rabbitmq_stream"},
 		{"warren has no such plugin", "rabbitmq_federation rabbitmq_tracing rabbitmq_top"},
 		{"warren announces properties of its own", "rabbit.server_properties"},
 	} {

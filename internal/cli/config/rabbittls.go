@@ -130,8 +130,8 @@ func (r *rabbitConf) putMechanisms() error {
 	return nil
 }
 
-// putTLS sets up the listeners with TLS. Those for AMQP, the management API and Prometheus each
-// have options of their own.
+// putTLS sets up the listeners with TLS. Those for AMQP and STOMP, for the management API, for
+// Prometheus and for WebSocket each have options of their own.
 func (r *rabbitConf) putTLS() error {
 	if r.noTLS {
 		r.tls = nil
@@ -150,9 +150,10 @@ func (r *rabbitConf) putTLS() error {
 		table, prefix string
 		options       *rabbitTLS
 	}{
-		{len(r.tls) > 0, "tls", "ssl_options", &r.amqp},
+		{len(r.tls)+len(r.stomp.tls) > 0, "tls", "ssl_options", &r.amqp},
 		{management != off, "management_tls", prefix, &options},
 		{metrics != off, "metrics_tls", "prometheus.ssl", &r.metricsTLS},
+		{r.stomp.servesSecureWeb(), "web_stomp_tls", "web_stomp.ssl", &r.stomp.webTLS},
 	} {
 		t := l.options
 		if l.on && t.cert == "" && t.key == "" {

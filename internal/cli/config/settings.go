@@ -32,7 +32,7 @@ type Setting struct {
 // Settings returns all settings in the order in which they are printed and documented.
 // The users in the file have their own form, [[users]].
 func Settings() []Setting {
-	return slices.Concat(whereSettings(), ruleSettings(), pageSettings(), dataSettings(), whoSettings(), []Setting{definitionsSetting()}, tlsSettings(), clusterSettings(), authSettings(), oauth2Settings(), limitSettings(), logSettings(), compatibilitySettings())
+	return slices.Concat(whereSettings(), ruleSettings(), pageSettings(), dataSettings(), whoSettings(), []Setting{definitionsSetting()}, tlsSettings(), stompSettings(), clusterSettings(), authSettings(), oauth2Settings(), limitSettings(), logSettings(), compatibilitySettings())
 }
 
 // Default returns the default value as one would write it, "" if there is none.
@@ -114,7 +114,7 @@ func whereSettings() []Setting {
 // off is the value of an address that switches a listener off.
 const off = "off"
 
-// listenSetting has the addresses of an AMQP listener.
+// listenSetting has the addresses of a listener for AMQP or STOMP.
 func listenSetting(key, usage string, field func(*Config) *[]string) Setting {
 	s := setting(key, "HOST:PORT|off", usage)
 	s.List = true

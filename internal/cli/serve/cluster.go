@@ -240,7 +240,10 @@ func (s *clusterServer) handOver(ctx context.Context, b *broker.Broker) {
 
 // each replaces every listener by what f returns. f receives a name that is the same on all nodes.
 func (o *listeners) each(f func(port string, l net.Listener) net.Listener) {
-	for name, all := range map[string]*[]net.Listener{"amqp": &o.amqp, "amqps": &o.amqps, "http": &o.http, "https": &o.https, "metrics": &o.metrics, "metricss": &o.metricsTLS, "local": &o.local} {
+	for name, all := range map[string]*[]net.Listener{
+		"amqp": &o.amqp, "amqps": &o.amqps, "http": &o.http, "https": &o.https, "metrics": &o.metrics, "metricss": &o.metricsTLS, "local": &o.local,
+		"stomp": &o.stomp, "stomps": &o.stomps, "webstomp": &o.webSTOMP, "webstomps": &o.webSTOMPTLS,
+	} {
 		*all = slices.Clone(*all)
 		for i, l := range *all {
 			(*all)[i] = f(name+strconv.Itoa(i), l)

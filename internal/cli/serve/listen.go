@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -15,6 +16,8 @@ import (
 // listeners are the open sockets of each service.
 type listeners struct {
 	amqp, amqps, http, https, metrics, metricsTLS []net.Listener
+	stomp, stomps, webSTOMP, webSTOMPTLS          []net.Listener
+	webSTOMPPath                                  string
 	prefix                                        string         // of the paths of the management API
 	local                                         []net.Listener // what comes from the local socket, see app
 	busy                                          []string       // default addresses of the management API that are already in use
@@ -23,7 +26,7 @@ type listeners struct {
 
 // openListeners opens all addresses, or none if one fails.
 func openListeners(ctx context.Context, c *config.Config) (*listeners, error) {
-	o := listeners{prefix: c.HTTP.PathPrefix}
+	o := listeners{prefix: c.HTTP.PathPrefix, webSTOMPPath: c.STOMP.Web.Path}
 	passed, err := passedSockets()
 	if err != nil {
 		return nil, err
@@ -46,6 +49,18 @@ func openListeners(ctx context.Context, c *config.Config) (*listeners, error) {
 	}
 	if err == nil && c.TLS.Metrics != "" {
 		o.metricsTLS, err = listen(ctx, passed, []string{c.TLS.Metrics}, "--tls-metrics")
+	}
+	for _, s := range []struct {
+		open      *[]net.Listener
+		addresses []string
+		flag      string
+	}{
+		{&o.stomp, c.STOMP.Listen, "--stomp-listen"}, {&o.stomps, c.STOMP.TLSListen, "--stomp-tls-listen"},
+		{&o.webSTOMP, c.STOMP.WebListen, "--web-stomp-listen"}, {&o.webSTOMPTLS, c.STOMP.WebTLSListen, "--web-stomp-tls-listen"},
+	} {
+		if err == nil {
+			*s.open, err = listen(ctx, passed, s.addresses, s.flag)
+		}
 	}
 	if err == nil {
 		err = passed.unused()
@@ -121,11 +136,14 @@ func listenError(err error, flag string) error {
 // serve makes the broker accept connections. The channel has room for the final error of
 // each listener.
 func (o *listeners) serve(b *broker.Broker) chan error {
-	ended := make(chan error, len(o.amqp)+len(o.amqps)+len(o.http)+len(o.https)+len(o.metrics)+len(o.metricsTLS))
+	ended := make(chan error, len(o.all()))
 	for _, s := range []struct {
 		listeners []net.Listener
 		serve     func(net.Listener) error
-	}{{o.amqp, b.Serve}, {o.amqps, b.ServeTLS}, {o.http, b.ServeManagement}, {o.https, b.ServeManagementTLS}, {o.metrics, b.ServeMetrics}, {o.metricsTLS, b.ServeMetricsTLS}} {
+	}{
+		{o.amqp, b.Serve}, {o.amqps, b.ServeTLS}, {o.http, b.ServeManagement}, {o.https, b.ServeManagementTLS}, {o.metrics, b.ServeMetrics}, {o.metricsTLS, b.ServeMetricsTLS},
+		{o.stomp, b.ServeSTOMP}, {o.stomps, b.ServeSTOMPTLS}, {o.webSTOMP, b.ServeWebSTOMP}, {o.webSTOMPTLS, b.ServeWebSTOMPTLS},
+	} {
 		for _, l := range s.listeners {
 			go func() { ended <- s.serve(l) }()
 		}
@@ -134,10 +152,11 @@ func (o *listeners) serve(b *broker.Broker) chan error {
 }
 
 // close closes listeners that have not accepted any connections yet.
-func (o *listeners) close() {
-	for _, all := range [][]net.Listener{o.amqp, o.amqps, o.http, o.https, o.metrics, o.metricsTLS} {
-		closeAll(all)
-	}
+func (o *listeners) close() { closeAll(o.all()) }
+
+// all returns the listeners of the network.
+func (o *listeners) all() []net.Listener {
+	return slices.Concat(o.amqp, o.amqps, o.http, o.https, o.metrics, o.metricsTLS, o.stomp, o.stomps, o.webSTOMP, o.webSTOMPTLS)
 }
 
 func closeAll(all []net.Listener) {
@@ -163,6 +182,12 @@ func (o *listeners) moreText() string {
 	if len(o.metrics) > 0 {
 		text += ", metrics on http://" + addresses(o.metrics) + "/metrics"
 	}
+	if len(o.stomp) > 0 {
+		text += ", STOMP on " + addresses(o.stomp)
+	}
+	if len(o.webSTOMP) > 0 {
+		text += ", STOMP on ws://" + addresses(o.webSTOMP) + o.webSTOMPPath
+	}
 	if o.noMetrics != nil {
 		text += ", no port for metrics: " + o.noMetrics.Error()
 	}
@@ -178,6 +203,12 @@ func (o *listeners) moreText() string {
 	}
 	if len(o.metricsTLS) > 0 {
 		secure = append(secure, "https://"+addresses(o.metricsTLS)+"/metrics")
+	}
+	if len(o.stomps) > 0 {
+		secure = append(secure, "stomp+ssl://"+addresses(o.stomps))
+	}
+	if len(o.webSTOMPTLS) > 0 {
+		secure = append(secure, "wss://"+addresses(o.webSTOMPTLS)+o.webSTOMPPath)
 	}
 	if len(secure) > 0 {
 		text += ", with TLS on " + strings.Join(secure, " and ")

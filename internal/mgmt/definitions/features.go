@@ -35,6 +35,8 @@ func Missing(f Features) (remarks []Remark) {
 	for _, name := range slices.Sorted(slices.Values(f.Plugins)) {
 		if why, ok := MissingPlugin(name); ok {
 			add(plugin, name, why)
+		} else if p, ok := ProtocolPlugins()[name]; ok {
+			remarks = append(remarks, Remark{Kind: plugin, Name: name, Outcome: Ignored, Why: p.HowToEnable(name)})
 		}
 	}
 	for _, name := range slices.Sorted(slices.Values(f.Listeners)) {
@@ -43,7 +45,7 @@ func Missing(f Features) (remarks []Remark) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Clients)) {
-		if name != "AMQP 0-9-1" && name != "AMQP 0-9" && !strings.HasPrefix(name, "Direct ") {
+		if name != "AMQP 0-9-1" && name != "AMQP 0-9" && !strings.HasPrefix(name, "Direct ") && !strings.Contains(name, "STOMP") {
 			add(protocol, name, fmt.Sprintf("%d clients are connected with it and cannot be here", f.Clients[name]))
 		}
 	}
@@ -53,7 +55,8 @@ func Missing(f Features) (remarks []Remark) {
 // spoken reports whether this broker has a counterpart for a listener of RabbitMQ, or needs
 // none because the listener is only for RabbitMQ's own nodes and tools.
 func spoken(listener string) bool {
-	return slices.Contains([]string{"amqp", "amqp/ssl", "http", "https", "clustering", "http/prometheus", "https/prometheus"}, listener)
+	return slices.Contains([]string{"amqp", "amqp/ssl", "http", "https", "clustering", "http/prometheus", "https/prometheus",
+		"stomp", "stomp/ssl", "http/web-stomp", "https/web-stomp"}, listener)
 }
 
 // BuiltInPlugins returns the plugins of RabbitMQ whose functions are part of this broker.
@@ -64,6 +67,25 @@ func BuiltInPlugins() []string {
 		"rabbitmq_shovel_management", "rabbitmq_consistent_hash_exchange", "rabbitmq_random_exchange", "rabbitmq_recent_history_exchange",
 		"rabbitmq_delayed_message_exchange", "rabbitmq_message_deduplication", "rabbitmq_auth_backend_ldap",
 	}
+}
+
+// ProtocolPlugin is a plugin of RabbitMQ whose protocol is part of this broker, and off until it has a listener.
+type ProtocolPlugin struct {
+	Listeners []string // their protocols, as the management API names them
+	variable  string
+}
+
+// ProtocolPlugins returns them by name.
+func ProtocolPlugins() map[string]ProtocolPlugin {
+	return map[string]ProtocolPlugin{
+		"rabbitmq_stomp":     {[]string{"stomp", "stomp/ssl"}, "WARREN_STOMP_LISTEN=:61613"},
+		"rabbitmq_web_stomp": {[]string{"http/web-stomp", "https/web-stomp"}, "WARREN_WEB_STOMP_LISTEN=:15674"},
+	}
+}
+
+// HowToEnable says so for the plugin of that name.
+func (p ProtocolPlugin) HowToEnable(name string) string {
+	return "its protocol is built in: to open its port, start the broker with " + p.variable + ", or with " + name + " in the file enabled_plugins"
 }
 
 // UnneededPlugins returns the plugins of RabbitMQ that nobody misses here, although there is nothing like
@@ -85,6 +107,9 @@ func MissingPlugin(name string) (why string, missing bool) {
 	if slices.Contains(BuiltInPlugins(), name) || slices.Contains([]string{"amqp_client", "cowboy", "cowlib", "oauth2_client", "prometheus"}, name) {
 		return "", false
 	}
+	if _, ok := ProtocolPlugins()[name]; ok {
+		return "", false
+	}
 	name = strings.TrimPrefix(name, "rabbitmq_")
 	switch name {
 	case "sharding":
@@ -93,8 +118,10 @@ func MissingPlugin(name string) (why string, missing bool) {
 		return "its exchange types do not exist here; exchanges of them are kept and route nothing", true
 	case "shovel_prometheus", "federation", "federation_management", "federation_prometheus":
 		return "there are shovels here, but no federation; the parameters are kept", true
-	case "mqtt", "web_mqtt", "web_mqtt_examples", "stomp", "web_stomp", "web_stomp_examples", "stream", "stream_management", "amqp1_0":
+	case "mqtt", "web_mqtt", "web_mqtt_examples", "stream", "stream_management", "amqp1_0":
 		return "its protocol is not spoken here", true
+	case "web_stomp_examples":
+		return "there are no example pages; STOMP over WebSocket works", true
 	case "trust_store":
 		return "put the certificates of the authorities that you trust into the file of tls.client_ca; the broker reads it again when it changes", true
 	case "tracing":
