@@ -9,11 +9,12 @@ import (
 // Clock is the clock of a broker in a test. It shows the machine's time plus whatever Advance has
 // added. While it is frozen, only Advance moves it. It is safe for concurrent use.
 type Clock struct {
-	mu     sync.Mutex
-	offset time.Duration
-	frozen bool
-	at     time.Time // while frozen
-	timers map[*clockTimer]struct{}
+	mu        sync.Mutex
+	offset    time.Duration
+	frozen    bool
+	at        time.Time // while frozen
+	timers    map[*clockTimer]struct{}
+	advancing int // calls of Advance in progress
 }
 
 // clockTimer is a function call that is due at a time on the clock.
@@ -54,9 +55,10 @@ func (c *Clock) AfterFunc(d time.Duration, f func()) (stop func() bool) {
 	}
 }
 
-// start runs the timer in real time, unless the clock is frozen.
+// start runs the timer in real time, unless the clock is frozen. One that is due at once is left to a running
+// Advance, which would otherwise return before it has ended.
 func (c *Clock) start(t *clockTimer) {
-	if c.frozen {
+	if c.frozen || c.advancing > 0 && !t.at.After(c.now()) {
 		return
 	}
 	t.real = time.AfterFunc(t.at.Sub(c.now()), func() {
@@ -117,6 +119,7 @@ func (c *Clock) Advance(d time.Duration) {
 	} else {
 		c.offset += d
 	}
+	c.advancing++
 	for {
 		due := c.due()
 		if len(due) == 0 {
@@ -131,6 +134,7 @@ func (c *Clock) Advance(d time.Duration) {
 			c.mu.Lock()
 		}
 	}
+	c.advancing--
 	for t := range c.timers { // the others are due that much sooner in real time
 		if t.real != nil {
 			t.real.Stop()

@@ -91,7 +91,10 @@ func (p Probe) Look(f func(vhost string, top *topology.VHost)) {
 func (p Probe) Routes(c *Session) (routes, mostQueues int) { return len(c.routes), maxRoutedQueues }
 
 // Resident reports whether a message can be handed out at once.
-func (p Probe) Resident(ref uint64) bool { return p.rt.Resident(ref) }
+func (p Probe) Resident(ref uint64) bool {
+	_, ok := p.rt.Resident(ref)
+	return ok
+}
 
 // Definitions returns all durable definitions of a virtual host.
 func (p Probe) Definitions(vhost string) []store.Definition {

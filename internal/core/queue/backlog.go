@@ -214,11 +214,11 @@ func (m *Machine) behindBacklog(level int, pos uint64) bool {
 
 // backlogSubqueue returns the subqueue that a message of a keyed queue's backlog would go to now. ok is false for all other
 // messages, and for those without a key. The message has to be in memory.
-func (m *Machine) backlogSubqueue(s Seq, ref uint64) (subqueue uint8, ok bool) {
+func (m *Machine) backlogSubqueue(s Seq, ref uint64, record []byte) (subqueue uint8, ok bool) {
 	if !m.cfg.Keyed || m.KeyOf == nil || m.backlog.eraOf(s.Split()) == len(m.backlog.eras) {
 		return 0, false
 	}
-	key, has := m.KeyOf(ref)
+	key, has := m.KeyOf(ref, record)
 	return m.subqueueFor(key), has
 }
 

@@ -58,7 +58,7 @@ func TestBacklogKeepsItsOrder(t *testing.T) {
 		keys, unacked := map[uint64]uint64{}, map[uint64]Seq{} // by reference
 		var live []uint64
 		var out Output
-		keyOf := func(ref uint64) (uint64, bool) { return keys[ref], true }
+		keyOf := func(ref uint64, _ []byte) (uint64, bool) { return keys[ref], true }
 		m := New(cfg, 0)
 		m.KeyOf = keyOf
 		get := func() bool {

@@ -196,9 +196,9 @@ func (m *Machine) countBack() (messages int, bodyBytes int64) {
 }
 
 // waits makes a ready message wait if its key is held. stuck says that too many wait, so that its whole subqueue has to.
-func (m *Machine) waits(l *list, p *page, s Seq) (waits, stuck bool) {
+func (m *Machine) waits(l *list, p *page, s Seq, record []byte) (waits, stuck bool) {
 	e := &p.entries[s.pos()%pageLen]
-	key, has := m.KeyOf(e.Ref)
+	key, has := m.KeyOf(e.Ref, record)
 	k := m.held.keys[key]
 	if !has || k == nil {
 		return false, false

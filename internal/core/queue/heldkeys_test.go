@@ -29,7 +29,7 @@ func newKeyedModel(t *testing.T, cfg Config) *keyedModel {
 
 func (k *keyedModel) use(m *Machine) {
 	k.m = m
-	m.KeyOf = func(ref uint64) (uint64, bool) { return k.keys[ref], true }
+	m.KeyOf = func(ref uint64, _ []byte) (uint64, bool) { return k.keys[ref], true }
 }
 
 // publish enqueues a message. If back is set, it is the dead letter of its key.

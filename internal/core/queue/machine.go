@@ -3,12 +3,12 @@ package queue
 // Machine is one queue. It is not safe for concurrent use. The host guards it with the
 // queue's lock.
 type Machine struct {
-	// Resident, if set, reports whether a body is in memory. Only such messages are
-	// delivered. For others, the machine sets Output.Fetch.
-	Resident func(ref uint64) bool
-	// KeyOf returns the key of a message that is in memory, as the host passes it to Subqueue. It is called only while
-	// keys are held, or a keyed queue has a backlog.
-	KeyOf func(ref uint64) (key uint64, has bool)
+	// Resident, if set, returns a message's record if it is in memory. Only such messages are delivered, and the record goes
+	// with the delivery. For others, the machine sets Output.Fetch.
+	Resident func(ref uint64) (record []byte, ok bool)
+	// KeyOf returns the key of a message that is in memory, as the host passes it to Subqueue. record is as in Delivery. It is
+	// called only while keys are held, or a keyed queue has a backlog.
+	KeyOf func(ref uint64, record []byte) (key uint64, has bool)
 	// ParksRestored, if set, is called while the queue is rebuilt, where the log says what NoteParks was told. Messages
 	// that follow may need other settings.
 	ParksRestored func(parks bool)
@@ -162,7 +162,7 @@ func (m *Machine) Dispatch(now Time, out *Output) {
 		return // without a consumer, the head need not be in memory
 	}
 	for m.ready > 0 {
-		l, level, p, pos := m.head(now, false, out)
+		l, level, p, pos, record := m.head(now, false, out)
 		if l == nil {
 			return
 		}
@@ -171,14 +171,14 @@ func (m *Machine) Dispatch(now Time, out *Output) {
 		if c == nil {
 			return
 		}
-		out.Deliveries = append(out.Deliveries, m.handOut(l, level, p, pos, c, c.NoAck, out))
+		out.Deliveries = append(out.Deliveries, m.handOut(l, level, p, pos, record, c, c.NoAck, out))
 	}
 }
 
 // head returns the next message to deliver, which is the first ready one of the highest
 // level, or of the next subqueue in a fair queue. Expired messages in front of it are dropped. If too
 // many messages are moving, consumers wait for that, but a client that polls would take the queue for empty.
-func (m *Machine) head(now Time, polled bool, out *Output) (*list, int, *page, uint64) {
+func (m *Machine) head(now Time, polled bool, out *Output) (*list, int, *page, uint64, []byte) {
 	left, ranked, readyBefore := m.used, false, m.ready
 	if m.HasBacklog() {
 		m.findOldest()
@@ -207,12 +207,12 @@ func (m *Machine) head(now Time, polled bool, out *Output) (*list, int, *page, u
 			pos, p, ok := l.peek()
 			if !ok {
 				out.Warm, m.schedule.head = true, true
-				return nil, 0, nil, 0
+				return nil, 0, nil, 0, nil
 			}
 			if m.expiring && p.deadline(pos) < now {
 				if !polled && m.mustWait(Expired) {
 					m.waiting = true
-					return nil, 0, nil, 0
+					return nil, 0, nil, 0, nil
 				}
 				m.kill(l, level, p, pos, Expired, out)
 				continue
@@ -220,35 +220,38 @@ func (m *Machine) head(now Time, polled bool, out *Output) (*list, int, *page, u
 			if m.HasBacklog() && m.behindBacklog(level, pos) {
 				break
 			}
-			if ref := p.entries[pos%pageLen].Ref; m.Resident != nil && !m.Resident(ref) {
-				out.Fetch = ref
-				return nil, 0, nil, 0
+			var record []byte
+			if ref := p.entries[pos%pageLen].Ref; m.Resident != nil {
+				if record, ok = m.Resident(ref); !ok {
+					out.Fetch = ref
+					return nil, 0, nil, 0, nil
+				}
 			}
 			if len(m.held.keys) > 0 {
-				if waits, stuck := m.waits(l, p, makeSeq(level, pos)); stuck {
+				if waits, stuck := m.waits(l, p, makeSeq(level, pos), record); stuck {
 					break
 				} else if waits {
 					continue
 				}
 			}
 			if m.HasBacklog() {
-				if subqueue, ok := m.backlogSubqueue(makeSeq(level, pos), p.entries[pos%pageLen].Ref); ok && m.busy(subqueue) {
+				if subqueue, ok := m.backlogSubqueue(makeSeq(level, pos), p.entries[pos%pageLen].Ref, record); ok && m.busy(subqueue) {
 					break
 				}
 			}
-			return l, level, p, pos
+			return l, level, p, pos, record
 		}
 	}
 	if m.HasBacklog() && m.ready < readyBefore { // it may be the turn of another era now
 		return m.head(now, polled, out)
 	}
-	return nil, 0, nil, 0
+	return nil, 0, nil, 0, nil
 }
 
-func (m *Machine) handOut(l *list, level int, p *page, pos uint64, c *Consumer, noAck bool, out *Output) Delivery {
+func (m *Machine) handOut(l *list, level int, p *page, pos uint64, record []byte, c *Consumer, noAck bool, out *Output) Delivery {
 	if m.fair != nil {
 		m.fair.served(level, pos)
-		if subqueue, ok := m.backlogSubqueue(makeSeq(level, pos), p.entries[pos%pageLen].Ref); ok {
+		if subqueue, ok := m.backlogSubqueue(makeSeq(level, pos), p.entries[pos%pageLen].Ref, record); ok {
 			m.backlog.addBusy(subqueue, makeSeq(level, pos))
 		}
 	}
@@ -256,7 +259,7 @@ func (m *Machine) handOut(l *list, level int, p *page, pos uint64, c *Consumer, 
 	m.ready--
 	m.readyBytes -= int64(e.BodyBytes)
 	m.totals.handedOut(c != nil, noAck, e.Flags&Redelivered != 0)
-	d := Delivery{Consumer: c, Seq: makeSeq(level, pos), Entry: e, Done: noAck}
+	d := Delivery{Consumer: c, Seq: makeSeq(level, pos), Entry: e, Record: record, Done: noAck}
 	if len(m.returns) > 0 {
 		d.ReturnCounts = m.returns[d.Seq]
 	}
@@ -372,14 +375,14 @@ func (m *Machine) locate(s Seq) (*list, *page) {
 // settled.
 func (m *Machine) Get(now Time, noAck bool, out *Output) (Delivery, bool) {
 	m.lastUsed = now
-	l, level, p, pos := m.head(now, true, out)
+	l, level, p, pos, record := m.head(now, true, out)
 	if l == nil {
 		if out.Fetch == 0 {
 			m.totals.GotEmpty++
 		}
 		return Delivery{}, false
 	}
-	d := m.handOut(l, level, p, pos, nil, noAck, out)
+	d := m.handOut(l, level, p, pos, record, nil, noAck, out)
 	m.Expire(now, out) // a message that is now at the head may be past its deadline
 	return d, true
 }

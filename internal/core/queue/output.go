@@ -98,6 +98,9 @@ type Delivery struct {
 	Seq          Seq
 	Entry        Entry
 	ReturnCounts ReturnCounts // how often the message has come back
+	// Record is what Machine.Resident has returned, nil if it was not asked. It stays readable if the host evicts the message
+	// meanwhile, so a delivery never needs the disk.
+	Record []byte
 	// Done is set for consumers that do not acknowledge. The message has left the queue,
 	// and the host drops the body reference once it has copied the body.
 	Done bool

@@ -34,7 +34,7 @@ type Records interface {
 }
 
 // Polled receives a message that was polled (basic.get). Got is called with the queue's lock held,
-// and does what Consumer.Deliver does. rec is what Worker.Record returns, and never nil. ready is how many
+// and does what Consumer.Deliver does. rec is what Worker.Record returns. ready is how many
 // messages are left.
 type Polled interface {
 	Got(w *Worker, q *Queue, d *queue.Delivery, rec message.Record, ready int)
@@ -67,38 +67,7 @@ func (w *Worker) Deliver(q *Queue, ds []queue.Delivery, from Records) (refused i
 	return refused
 }
 
-// noMessage returns an error if what a reference points to is in memory, but is no message. Loading it again would not help.
-func (rt *Runtime) noMessage(r store.Ref) error {
-	if _, ok := rt.Record(r); ok || !rt.Resident(uint64(r)) {
-		return nil
-	}
-	if _, ok := rt.Record(r); ok { // it has just been loaded
-		return nil
-	}
-	return errStored()
-}
-
-// rereads is how often a record is loaded again for a delivery that cannot be taken back.
-const rereads = 8
-
-// Reread is for a delivery for which Record has returned nil. One that needs an ack goes back to the queue, which loads it again
-// or sets it aside. Any other is settled already, so Reread tries harder, and says so if the message is lost. Called with the
-// queue's lock held.
-func (w *Worker) Reread(q *Queue, d *queue.Delivery, from Records) message.Record {
-	if !d.Done || from != nil {
-		return nil
-	}
-	for range rereads {
-		if rec := w.Record(q, d, nil); rec != nil {
-			return rec
-		}
-	}
-	w.rt.Logger.Error("a message for a consumer without acknowledgements cannot be read, and is dropped", "queue", q.def.Name, "vhost", q.vh.Name())
-	return nil
-}
-
-// Refuse takes a delivery back without counting it as an attempt, because its connection is closed
-// or the message cannot be read. Such a message is set aside when its turn comes again.
+// Refuse takes a delivery back without counting it as an attempt, because its connection is closed.
 func (w *Worker) Refuse(d *queue.Delivery) { w.refuse = append(w.refuse, *d) }
 
 // Sent counts a delivery that has been sent. It returns the position up to which the log has to be
@@ -222,13 +191,13 @@ func (q *Queue) Get(w *Worker, noAck bool, to Polled) (ok bool, err *amqp.Error)
 			q.mu.Unlock()
 			return false, q.vh.NoQueue(q.def.Name)
 		}
-		d, rec, ok := w.poll(q, noAck)
+		d, ok := q.m.Get(w.now, noAck, &w.out)
 		fetch := store.Ref(w.out.Fetch)
 		page := w.out.Warm
 		w.out.Fetch, w.out.Warm = 0, false // loaded below, not by applyOutput
 		if ok {
 			w.logFacts(q) // before it can be sent
-			to.Got(w, q, &d, rec, q.m.ReadyCount())
+			to.Got(w, q, &d, w.Record(q, &d, nil), q.m.ReadyCount())
 		} else if fetch == 0 {
 			w.counted.of(q, w.Protocol)[status.GetEmpty]++
 		}
@@ -244,9 +213,6 @@ func (q *Queue) Get(w *Worker, noAck bool, to Polled) (ok bool, err *amqp.Error)
 			lost = nil // load has waited already
 		}
 		goOn()
-		if !page && lost == nil {
-			lost = w.rt.noMessage(fetch)
-		}
 		if (page || lost != nil) && w.rt.Log.Err() != nil {
 			return false, ErrDiskFailed()
 		}
@@ -256,21 +222,6 @@ func (q *Queue) Get(w *Worker, noAck bool, to Polled) (ok bool, err *amqp.Error)
 			q.mu.Unlock()
 		}
 	}
-}
-
-// poll hands out the next message, but only after it has read its record: the queue has forgotten a message that needs no
-// ack as soon as it is handed out. If the record is not in memory after all, poll asks for it as the machine does. Called with
-// q.mu held.
-func (w *Worker) poll(q *Queue, noAck bool) (d queue.Delivery, rec message.Record, ok bool) {
-	if d, ok = q.m.Peek(w.now, &w.out); !ok {
-		return d, nil, false
-	}
-	if rec = w.Record(q, &d, nil); rec == nil {
-		w.out.Fetch = d.Entry.Ref
-		return d, nil, false
-	}
-	d, ok = q.m.Get(w.now, noAck, &w.out)
-	return d, rec, ok
 }
 
 // Borrow takes the message with the given id for a move; see queue.Machine.Borrow. ok is false if that message is not in the
@@ -294,25 +245,20 @@ func (q *Queue) Borrow(w *Worker, id status.MessageID, to Polled) (ok bool, err 
 			}
 			continue
 		}
-		entry, there := q.m.At(id)
-		if there && !w.rt.Resident(entry.Ref) {
-			q.mu.Unlock()
-			if err := w.rt.load(store.Ref(entry.Ref)); err != nil && !vfs.IsNoDescriptor(err) {
-				return false, errStored()
-			}
-			continue
-		}
-		d := queue.Delivery{Entry: entry}
-		var rec message.Record
-		if there {
-			if rec = w.Record(q, &d, nil); rec == nil {
+		if entry, there := q.m.At(id); there {
+			rec, resident := w.rt.Resident(entry.Ref)
+			if !resident {
 				q.mu.Unlock()
-				return false, errStored()
+				if err := w.rt.load(store.Ref(entry.Ref)); err != nil && !vfs.IsNoDescriptor(err) {
+					return false, errStored()
+				}
+				continue
 			}
-			d, ok = q.m.Borrow(w.now, id, &w.out)
-		}
-		if ok {
-			to.Got(w, q, &d, rec, q.m.ReadyCount())
+			var d queue.Delivery
+			if d, ok = q.m.Borrow(w.now, id, &w.out); ok {
+				d.Record = rec
+				to.Got(w, q, &d, w.Record(q, &queue.Delivery{Entry: entry, Record: rec}, nil), q.m.ReadyCount())
+			}
 		}
 		w.applyOutput(q)
 		q.mu.Unlock()

@@ -306,6 +306,7 @@ func (w *Worker) copyRecord(q *Queue, d *deadLetter) (message.Record, bool) {
 		}
 		q.mu.Unlock()
 		goOn := w.waits()
+		w.rt.Log.Commit(false) // the confirms of this batch do not need the dead letter
 		err := w.rt.loadRecord(store.Ref(d.Entry.Ref))
 		goOn()
 		if err != nil && !vfs.IsNoDescriptor(err) {

@@ -49,10 +49,11 @@ func (d *deadLetter) end(w *Worker) {
 }
 
 // keyOf is the machine's KeyOf.
-func (q *Queue) keyOf(ref uint64) (key uint64, has bool) {
-	rec, ok := q.rt.Record(store.Ref(ref))
-	if !ok {
-		return 0, false
+func (q *Queue) keyOf(ref uint64, rec []byte) (key uint64, has bool) {
+	if rec == nil {
+		if rec, has = q.rt.Record(store.Ref(ref)); !has {
+			return 0, false
+		}
 	}
 	return hashOf(headersOf(rec), q.config.Key)
 }

@@ -99,9 +99,7 @@ func (w *Worker) TraceDelivery(q *Queue, d *queue.Delivery, rec message.Record, 
 	}
 	original := rec
 	if d.Entry.Flags&store.FlagBCC != 0 {
-		if r, ok := w.rt.Record(store.Ref(d.Entry.Ref)); ok {
-			original = r
-		}
+		original = w.stored(d)
 	}
 	t := message.Trace{
 		Node: w.rt.NodeName, VHost: q.vh.Name(), Connection: to.Connection, Channel: to.Channel, User: to.User, Keys: original.Keys(),

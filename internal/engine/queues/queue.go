@@ -214,7 +214,9 @@ func (q *Queue) Unused(w *Worker, idle bool) func(consumers, ready int) *amqp.Er
 		if consumers == 0 && !parks && (!idle || q.m.Idle(w.now)) {
 			return nil
 		}
-		q.contents.Opened()
+		if q.m != nil {
+			q.rearm()
+		}
 		return amqp.ChannelError(amqp.PreconditionFailed, "queue '%s' in vhost '%s' in use", q.def.Name, q.vh.Name())
 	}
 }

@@ -239,12 +239,14 @@ func (rt *Runtime) Record(r store.Ref) (message.Record, bool) {
 	return rt.Arena.Record(r)
 }
 
-// Resident reports whether a body is in memory. Queue machines ask this.
-func (rt *Runtime) Resident(ref uint64) bool {
-	if r := store.Ref(ref); r.OnDisk() {
-		return rt.Log.Resident(r)
+// Resident returns a message if it can be handed out without the disk. Queue machines ask this. Memory that is evicted is
+// never reused, so the record stays readable as long as the caller has its reference.
+func (rt *Runtime) Resident(ref uint64) (record []byte, ok bool) {
+	r := store.Ref(ref)
+	if r.Large() && !rt.Log.Resident(r) { // its blob has not been verified
+		return nil, false
 	}
-	return rt.Arena.Resident(store.Ref(ref))
+	return rt.Record(r)
 }
 
 // load loads a record into memory. It blocks on the disk. An error means that the record cannot be

@@ -18,9 +18,22 @@ type timers struct {
 	nextAt  queue.Time // when the running clock timer fires; Never if none runs
 	stop    func() bool
 	closed  bool
-	fireMu  sync.Mutex // one firing at a time; it owns w
+	waiting int            // firings that have given up their turn
+	firing  sync.WaitGroup // all firings
+	fireMu  sync.Mutex     // held by the firing whose turn it is
+	spare   *firing        // for the next turn; guarded by fireMu
+}
+
+// maxWaitingFirings bounds the firings that wait for the disk without their turn, because each loads a block of the log into
+// memory. One more keeps its turn while it waits.
+const maxWaitingFirings = 16
+
+// firing is one call of fire.
+type firing struct {
 	w       Worker
-	pending []*Queue
+	due     []*Queue
+	next    int  // index in due
+	yielded bool // it has given up its turn
 }
 
 // timerEntry is a queue's place in the heap; guarded by timers.mu.
@@ -54,7 +67,7 @@ func (h *timerHeap) Pop() any {
 }
 
 func newTimers(rt *Runtime) *timers {
-	return &timers{rt: rt, nextAt: queue.Never, w: rt.NewWorker()}
+	return &timers{rt: rt, nextAt: queue.Never}
 }
 
 // arm asks for a call at the given time, which is earlier than the one that is set. Called with the
@@ -100,27 +113,68 @@ func (t *timers) schedule(now queue.Time) {
 	t.stop = t.rt.Clock.AfterFunc(d, t.fire)
 }
 
-// fire calls the queues whose deadlines have passed.
+// fire calls the queues whose deadlines have passed. It returns when all that follows from its calls is done.
 func (t *timers) fire() {
 	t.fireMu.Lock()
-	defer t.fireMu.Unlock()
 	now := t.rt.Now()
 	t.mu.Lock()
+	if t.closed {
+		t.mu.Unlock()
+		t.fireMu.Unlock()
+		return
+	}
+	t.firing.Add(1)
+	defer t.firing.Done()
+	if t.spare == nil {
+		t.spare = t.newFiring()
+	}
+	f := t.spare
 	t.nextAt, t.stop = queue.Never, nil
-	t.pending = t.pending[:0]
-	for len(t.heap) > 0 && t.heap[0].timer.at <= now && !t.closed {
-		t.pending = append(t.pending, heap.Pop(&t.heap).(*Queue))
+	for len(t.heap) > 0 && t.heap[0].timer.at <= now {
+		f.due = append(f.due, heap.Pop(&t.heap).(*Queue))
 	}
 	t.mu.Unlock()
-	for _, q := range t.pending {
-		q.tick(&t.w)
+	for f.next = 0; f.next < len(f.due) && !f.yielded; {
+		f.next++
+		f.due[f.next-1].tick(&f.w)
 	}
-	clear(t.pending)
+	clear(f.due)
+	f.due = f.due[:0]
 	t.mu.Lock()
-	if !t.closed {
-		t.schedule(now)
+	defer t.mu.Unlock()
+	if f.yielded {
+		t.waiting--
+		return
 	}
-	t.mu.Unlock()
+	t.schedule(t.rt.Now())
+	t.fireMu.Unlock()
+}
+
+func (t *timers) newFiring() *firing {
+	f := &firing{w: t.rt.NewWorker()}
+	f.w.Waits = func() (goOn func()) {
+		t.yield(f)
+		return func() {}
+	}
+	return f
+}
+
+// yield is called before a firing waits for the disk, such as for a dead letter. It leaves the other queues to the next firing.
+func (t *timers) yield(f *firing) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if f.yielded || t.closed || t.waiting >= maxWaitingFirings {
+		return
+	}
+	for _, q := range f.due[f.next:] {
+		if q.timer.place == 0 { // else it has been armed again
+			heap.Push(&t.heap, q)
+		}
+	}
+	f.yielded, t.spare = true, nil
+	t.waiting++
+	t.schedule(t.rt.Now())
+	t.fireMu.Unlock()
 }
 
 // hold keeps all timers from firing until release. During recovery the queues are not complete, and
@@ -129,14 +183,13 @@ func (t *timers) hold() { t.fireMu.Lock() }
 
 // release ends hold. If recovery has failed, no timer ever fires.
 func (t *timers) release(recovered bool) {
-	t.w = t.rt.NewWorker() // the log is open only now
 	t.mu.Lock()
 	t.closed = !recovered
 	t.mu.Unlock()
 	t.fireMu.Unlock()
 }
 
-// close stops the clock and waits for a firing that is in progress.
+// close stops the clock and waits for the firings that are in progress.
 func (t *timers) close() {
 	t.mu.Lock()
 	t.closed = true
@@ -145,7 +198,5 @@ func (t *timers) close() {
 	}
 	t.heap = nil
 	t.mu.Unlock()
-	t.fireMu.Lock()
-	//lint:ignore SA2001 waiting for a firing to end is all this is for
-	t.fireMu.Unlock()
+	t.firing.Wait()
 }

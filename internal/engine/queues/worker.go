@@ -219,31 +219,17 @@ func (w *Worker) takeBack(q *Queue) {
 	q.m.Dispatch(w.now, &w.out)
 }
 
-// Record returns a delivery's message as its receiver sees it, nil if it cannot be read. Its memory
-// is valid until the next call. from is what Consumer.Deliver got, nil for a polled message.
+// Record returns a delivery's message as its receiver sees it. Its memory is valid until the next call. from is what
+// Consumer.Deliver got, nil for a polled message. It never reads the disk, and never fails.
 func (w *Worker) Record(q *Queue, d *queue.Delivery, from Records) message.Record {
 	if from != nil {
 		return from.Record(d)
 	}
-	e := d.Entry
-	rec, ok := w.rt.Record(store.Ref(e.Ref))
-	if !ok {
-		// It was evicted just after the machine had asked for it. Read it again, although that
-		// blocks under the queue's lock.
-		if w.rt.load(store.Ref(e.Ref)) == nil {
-			rec, ok = w.rt.Record(store.Ref(e.Ref))
-		}
-		if !ok {
-			return nil
-		}
-	}
-	if r := store.Ref(e.Ref); r.Large() && w.rt.Log.Blob(r) == nil {
-		return nil // cannot be delivered: without its blob it is never Resident
-	}
+	rec := w.stored(d)
 	if q.def.Delaying && d.Consumer != nil {
 		return w.handOver(q, d, rec)
 	}
-	if e.Flags&store.FlagBCC != 0 {
+	if d.Entry.Flags&store.FlagBCC != 0 {
 		if r, err := rec.WithoutBCC(w.bcc[:0]); err == nil { // cannot fail: checked when it was published
 			w.bcc, rec = r, r
 		}
@@ -253,6 +239,15 @@ func (w *Worker) Record(q *Queue, d *queue.Delivery, from Records) message.Recor
 			w.tried, rec = r, r
 		}
 	}
+	return rec
+}
+
+// stored returns a delivery's message as it is stored.
+func (w *Worker) stored(d *queue.Delivery) message.Record {
+	if d.Record != nil {
+		return d.Record
+	}
+	rec, _ := w.rt.Arena.Record(store.Ref(d.Entry.Ref)) // there is no data directory, so nothing leaves the memory
 	return rec
 }
 

@@ -30,6 +30,8 @@ type reader struct {
 const (
 	// recentChunks is how many chunks a stream keeps in memory for consumers that follow others.
 	recentChunks = 8
+	// maxLoads is how many chunks a stream reads at once, for consumers at different offsets.
+	maxLoads = 4
 	// deliverBatch is how many messages go to a consumer at once.
 	deliverBatch = 256
 	// retryAfter is the time until a disk that has failed is tried again.
@@ -271,10 +273,10 @@ func (s *stream) nextPart(offset uint64) uint64 {
 
 // load reads the chunk that a consumer needs, on a goroutine of its own.
 func (s *stream) load(r *reader) {
-	if s.loading {
-		return // the goroutine that is loading dispatches afterwards
+	if len(s.loading) >= maxLoads || slices.Contains(s.loading, r.next) {
+		return // a goroutine that is loading dispatches afterwards
 	}
-	s.loading = true
+	s.loading = append(s.loading, r.next)
 	offset, since, seeking, f := r.next, r.since, r.seeking, r.filter
 	s.rt.Go(func() {
 		var err error
@@ -295,7 +297,7 @@ func (s *stream) load(r *reader) {
 		w := s.rt.NewWorker()
 		w.Begin()
 		s.q.Lock()
-		s.loading = false
+		s.loading = slices.DeleteFunc(s.loading, func(o uint64) bool { return o == offset })
 		if c != nil {
 			s.remember(c)
 			next = max(c.First, from)

@@ -46,10 +46,10 @@ type stream struct {
 	readers   map[*queue.Consumer]*reader
 	groups    map[string]*group // by the name of their consumers
 	out       []queue.Delivery  // scratch of deliver
+	loading   []uint64          // the offsets for which goroutines are reading chunks
 
 	storing   bool // a goroutine is writing full parts
 	following bool // a goroutine is waiting until messages are durable
-	loading   bool // a goroutine is reading a chunk
 	writing   bool // a goroutine is writing the positions of groups
 	unsaved   bool // they have changed since they were written
 	overLimit bool // log has segments to drop

@@ -147,11 +147,6 @@ func (c *Subscription) Deliver(w *queues.Worker, q *queues.Queue, ds []queue.Del
 			continue
 		}
 		rec := w.Record(q, d, from)
-		if rec == nil {
-			c.giveUp(int(d.Entry.BodyBytes))
-			w.Refuse(d)
-			continue
-		}
 		var tag uint64
 		if d.Done {
 			tag = g.unacked.Skip()

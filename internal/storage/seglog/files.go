@@ -47,17 +47,19 @@ type files struct {
 	writingNumber uint32
 	reading       vfs.FS // opens files for reading only, without waiting for a descriptor
 
-	openMu  sync.RWMutex // read-locked while a file is read
+	// openMu is never held during a read, because the committer needs it for every batch.
+	openMu  sync.Mutex
 	open    map[uint32]vfs.File
+	readers map[vfs.File]int // reads in progress; see closeUnlessRead
 	spareWG sync.WaitGroup
 }
 
 // openForWrite returns the file. Before its first use it creates the file and names it in
 // the manifest. Only the committer calls it.
 func (l *Log) openForWrite(f *logFile) (vfs.File, error) {
-	l.files.openMu.RLock()
+	l.files.openMu.Lock()
 	h := l.files.open[f.number]
-	l.files.openMu.RUnlock()
+	l.files.openMu.Unlock()
 	if h != nil {
 		l.makeSpares(f)
 		return h, nil
@@ -93,8 +95,8 @@ func (l *Log) readOnly() {
 	if l.files.open[number] == old {
 		l.files.open[number], h = h, old
 	}
+	l.files.closeUnlessRead(h)
 	l.files.openMu.Unlock()
-	h.Close() // synced, or read only: an error here loses nothing
 }
 
 // awaitDescriptor waits a moment for a free file descriptor and reports whether to try
@@ -250,7 +252,7 @@ func (l *Log) forget(number uint32) {
 	l.mu.Unlock()
 	l.files.openMu.Lock()
 	if h := l.files.open[number]; h != nil {
-		h.Close() // it has been read and synced: an error here loses nothing
+		l.files.closeUnlessRead(h)
 		delete(l.files.open, number)
 	}
 	l.files.openMu.Unlock()

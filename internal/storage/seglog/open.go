@@ -63,7 +63,7 @@ func openInline(c Config, visit func(Entry) error) (*Log, *Report, error) {
 	l.logger = l.cfg.Logger
 	l.work.L, l.room.L = &l.mu, &l.mu
 	l.table.Store(&fileTable{})
-	l.files.open = make(map[uint32]vfs.File)
+	l.files.open, l.files.readers = make(map[uint32]vfs.File), make(map[vfs.File]int)
 	l.cfg.FS, l.files.reading = vfs.Patient(c.FS, l.awaitDescriptor), c.FS
 	if err := makeDir(l.cfg.FS, l.cfg.Dir); err != nil {
 		return nil, nil, fmt.Errorf("data directory %s: %w", l.cfg.Dir, err)
@@ -296,7 +296,7 @@ func (l *Log) noteClean() error {
 func (l *Log) closeFiles() {
 	l.files.openMu.Lock()
 	for n, h := range l.files.open {
-		h.Close() // read only, or synced: an error here loses nothing
+		l.files.closeUnlessRead(h)
 		delete(l.files.open, n)
 	}
 	l.files.openMu.Unlock()

@@ -3,6 +3,8 @@ package seglog
 import (
 	"encoding/binary"
 	"fmt"
+
+	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
 // Resident returns the record at a place if it is in memory. It takes no lock, so it may be
@@ -39,12 +41,11 @@ func (l *Log) Load(at Place) error {
 	if _, ok := l.Resident(at); ok {
 		return nil
 	}
-	l.files.openMu.RLock()
-	defer l.files.openMu.RUnlock()
-	h := l.files.open[f.number]
+	h := l.files.beginRead(f.number)
 	if h == nil {
 		return fmt.Errorf("seglog: %s is not open", f.name())
 	}
+	defer l.files.endRead(f.number, h)
 	var head [4]byte
 	if err := readFull(h, head[:], at.Offset()); err != nil {
 		return fmt.Errorf("seglog: read %s at %d: %w", f.name(), at.Offset(), err)
@@ -74,4 +75,33 @@ func (l *Log) Load(at Place) error {
 	l.keep(f, b)
 	l.loads++
 	return nil
+}
+
+// beginRead returns the handle of a file, nil if it has none. The handle stays open until endRead.
+func (s *files) beginRead(number uint32) vfs.File {
+	s.openMu.Lock()
+	defer s.openMu.Unlock()
+	h := s.open[number]
+	if h != nil {
+		s.readers[h]++
+	}
+	return h
+}
+
+func (s *files) endRead(number uint32, h vfs.File) {
+	s.openMu.Lock()
+	defer s.openMu.Unlock()
+	if s.readers[h]--; s.readers[h] == 0 {
+		delete(s.readers, h)
+	}
+	if s.open[number] != h {
+		s.closeUnlessRead(h)
+	}
+}
+
+// closeUnlessRead closes a handle that is taken out of open, or leaves that to its last reader. Called with openMu held.
+func (s *files) closeUnlessRead(h vfs.File) {
+	if s.readers[h] == 0 {
+		h.Close() // read only, or synced: an error here loses nothing
+	}
 }

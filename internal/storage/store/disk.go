@@ -367,7 +367,7 @@ func (d *Disk) Resident(r Ref) bool {
 // Load makes a message Resident. It reads the record and the block around it into memory, and verifies
 // its blob. It blocks on the disk. An error means that the message cannot be read.
 func (d *Disk) Load(r Ref) error {
-	if err := d.log.Load(r.place()); err != nil {
+	if err := d.LoadRecord(r); err != nil {
 		return err
 	}
 	if r.Large() {
@@ -377,7 +377,15 @@ func (d *Disk) Load(r Ref) error {
 }
 
 // LoadRecord is like Load, but does not read the blob. It is for callers that only move the message.
-func (d *Disk) LoadRecord(r Ref) error { return d.log.Load(r.place()) }
+func (d *Disk) LoadRecord(r Ref) error {
+	if err := d.log.Load(r.place()); err != nil {
+		return err
+	}
+	if rec, ok := d.log.Resident(r.place()); ok && rec.Type != recPublish && rec.Type != recPublishLarge {
+		return fmt.Errorf("%w: %s at %d: no message", seglog.ErrDamaged, logFileName(r), r.place().Offset())
+	}
+	return nil
+}
 
 // Blob returns the blob of a Large message to which the caller has a reference. It is nil if recovery
 // did not find out which blob it is.

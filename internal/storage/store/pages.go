@@ -30,8 +30,10 @@ const (
 
 // pageFiles holds the page files of a directory.
 type pageFiles struct {
-	mu      sync.Mutex // guards the map, and all fields of its files but refs
-	files   map[uint32]*pageFile
+	mu    sync.Mutex // guards the map, and all fields of its files but refs
+	files map[uint32]*pageFile
+	// filesMu is also held while the map changes. It is for those who must not wait for the disk, as holders of mu do.
+	filesMu sync.Mutex
 	current *pageFile // the file that takes new pages, nil if there is none
 	last    uint32    // the highest number ever used
 	buf     []byte
@@ -48,6 +50,22 @@ type pageFile struct {
 	// same file; see readOnly.
 	reading sync.RWMutex
 	shut    bool // f is open for reading only
+}
+
+// fileOf returns the file with a page, nil if it is missing. A queue may be locked.
+func (p *pageFiles) fileOf(c *queue.Cold) *pageFile {
+	p.filesMu.Lock()
+	defer p.filesMu.Unlock()
+	return p.files[pagePlaceFile(c.Place)]
+}
+
+// set adds a file, or removes it if f is nil.
+func (p *pageFiles) set(number uint32, f *pageFile) {
+	p.filesMu.Lock()
+	defer p.filesMu.Unlock()
+	if p.files[number] = f; f == nil {
+		delete(p.files, number)
+	}
 }
 
 func pageFileName(number uint32) string {
@@ -105,7 +123,7 @@ func (p *pageFiles) writable(d *Disk) (*pageFile, error) {
 		return nil, err
 	}
 	file.bytes = int64(len(begin))
-	p.files[file.number] = file
+	p.set(file.number, file)
 	p.current = file
 	return file, nil
 }
@@ -134,9 +152,7 @@ func errPage(place uint64, why string) error {
 // read, or that it has been freed meanwhile.
 func (d *Disk) LoadPage(q queue.ID, at queue.ColdPage, img *queue.Image) error {
 	c := at.Cold
-	d.pages.mu.Lock()
-	file := d.pages.files[pagePlaceFile(c.Place)]
-	d.pages.mu.Unlock()
+	file := d.pages.fileOf(c)
 	if file == nil {
 		return errPage(c.Place, "the file is missing")
 	}
@@ -155,7 +171,10 @@ func (f *pageFile) readOnly(d *Disk) {
 	if err != nil {
 		return // no descriptor is free: keep the old handle until the next time
 	}
-	f.reading.Lock()
+	if !f.reading.TryLock() {
+		h.Close() // somebody reads: keep the old handle until the next time
+		return
+	}
 	f.f, h = h, f.f
 	f.reading.Unlock()
 	f.shut = true
@@ -190,9 +209,7 @@ func readColdPage(f io.ReaderAt, q queue.ID, at queue.ColdPage, img *queue.Image
 
 // FreePage frees a page that is in memory again, or that Machine.Spill refused.
 func (d *Disk) FreePage(c *queue.Cold) {
-	d.pages.mu.Lock()
-	file := d.pages.files[pagePlaceFile(c.Place)]
-	d.pages.mu.Unlock()
+	file := d.pages.fileOf(c)
 	if file != nil {
 		file.refs.Add(-1)
 	}
@@ -287,7 +304,7 @@ func (p *pageFiles) openNamed(d *Disk, number uint32) (*pageFile, error) {
 		return nil, err
 	}
 	file := &pageFile{number: number, f: f, bytes: size, synced: true, shut: true}
-	p.files[number] = file
+	p.set(number, file)
 	return file, nil
 }
 
@@ -335,7 +352,7 @@ func (p *pageFiles) nowNamed(d *Disk, named map[uint32]bool) {
 		}
 		f.f.Close()
 		d.cfg.FS.Remove(filepath.Join(d.cfg.Dir, pageFileName(number))) // if it stays, the next start removes it
-		delete(p.files, number)
+		p.set(number, nil)
 	}
 }
 
@@ -364,5 +381,7 @@ func (p *pageFiles) close() {
 	for _, f := range p.files {
 		f.f.Close() // everything that matters has been synced
 	}
+	p.filesMu.Lock()
+	defer p.filesMu.Unlock()
 	p.files, p.current = map[uint32]*pageFile{}, nil
 }

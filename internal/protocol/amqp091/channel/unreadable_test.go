@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/internal/auth/rights"
-	"github.com/warrenmq/warren/internal/core/queue"
 	"github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/core/wire"
 	"github.com/warrenmq/warren/internal/engine"
@@ -13,8 +12,7 @@ import (
 	"github.com/warrenmq/warren/internal/storage/vfs"
 )
 
-// A record can leave the memory just after its queue has seen it there, and then turn out to be damaged. Whoever asks gets
-// the next message, and the damaged one stays.
+// A record turns out to be damaged when it is read. Whoever asks gets the next message, and the damaged one stays.
 func TestRecordThatTurnsOutUnreadable(t *testing.T) {
 	poll := func(noAck bool) func(*testing.T, *engine.Engine) int {
 		return func(t *testing.T, e *engine.Engine) int {
@@ -70,10 +68,6 @@ func TestRecordThatTurnsOutUnreadable(t *testing.T) {
 				must(t, settled(e))
 			}
 			damageBody(t, e, fsys, "q", 1)
-			queueNamed(e, "q").Locked(func(m *queue.Machine) {
-				resident := m.Resident
-				m.Resident = func(uint64) bool { m.Resident = resident; return true }
-			})
 			if id := c.first(t, e); id != 2 {
 				t.Errorf("message %d comes first, want 2", id)
 			}
