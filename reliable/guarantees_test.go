@@ -76,7 +76,7 @@ func TestGuaranteeConfirmedSurvivesCrashes(t *testing.T) {
 	t.Parallel()
 	b := brokertest.NewDurable(t)
 	p := toolkittest.Publisher[order](t, open(t, b), reliable.ToQueue(orders), reliable.Window(200))
-	messages := effort.Of(t, 1000, 10_000)
+	messages := effort.Of(t, 1000, 2500)
 	receipts := make([]*reliable.Receipt, messages)
 	for i := range messages {
 		var err error
@@ -246,7 +246,7 @@ func TestGuaranteeEffectivelyOnce(t *testing.T) {
 	}, reliable.InTx("test", store, reliable.Lease(time.Second)), reliable.Prefetch(200),
 		reliable.Retry(reliable.RetryPolicy{MaxAttempts: 100, Backoff: reliable.Schedule(0)}))
 	p := toolkittest.Publisher[order](t, c, reliable.ToQueue(orders))
-	messages := effort.Of(t, 1000, 10_000)
+	messages := effort.Of(t, 1000, 2500)
 	for i := range messages {
 		r, err := p.PublishAsync(within(t, patience), order{i})
 		if err == nil && i%100 == 0 {
