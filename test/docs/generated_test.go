@@ -137,7 +137,7 @@ func checksTable() string {
 
 // verbsTable is the verbs of RabbitMQ's tools: those that work the same, those that differ, and those that are not here.
 func verbsTable() string {
-	var same, differ grouped
+	var same, differ, missing grouped
 	for _, section := range ctl.Verbs() {
 		for _, v := range section.Verbs {
 			switch name := "`" + v.Name + "`"; {
@@ -150,8 +150,12 @@ func verbsTable() string {
 			}
 		}
 	}
-	return same.table("subject", "verbs that work as in RabbitMQ") + "\n" + differ.table("what differs", "verbs") +
-		"\nThese verbs are not here, and each of them says what to do instead: `" + strings.Join(slices.Sorted(maps.Keys(ctl.Elsewhere())), "`, `") + "`.\n"
+	elsewhere := ctl.Elsewhere()
+	for _, name := range slices.Sorted(maps.Keys(elsewhere)) {
+		missing.add(elsewhere[name], "`"+name+"`")
+	}
+	return same.table("subject", "verbs that work as in RabbitMQ") + "\n" + differ.table("what differs", "verbs") + "\n" +
+		missing.table("what to do instead", "verbs that are not here")
 }
 
 // settingsTable has a table for each table of the TOML file.
