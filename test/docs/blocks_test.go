@@ -20,8 +20,8 @@
 //
 // Any other block is an error, so that no command escapes by its label. Pages run
 // side by side, each in a folder of its own (READMEs and the tutorial in the
-// repository's), with the built binary first in PATH. Ports 5672 and
-// 15672 in a page, and with TLS 5671 and 15671, stand for free ports.
+// repository's), with the built binary first in PATH. The broker's usual
+// ports in a page, such as :5672 and :15672, stand for free ports.
 //
 // A translation has the blocks of its original, so its own are compared and not run.
 //

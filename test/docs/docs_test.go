@@ -88,9 +88,7 @@ type page struct {
 	name   string
 	dir    string
 	env    []string
-	port   string
-	api    string    // port of the management API
-	tls    [2]string // ports of both with TLS
+	ports  map[string]string // the free port for each that a page may name
 	broker *process
 }
 
@@ -105,18 +103,15 @@ func newPage(t *testing.T, bin, file string) *page {
 			p.env = append(p.env, v)
 		}
 	}
-	p.port, p.api, p.tls = freePort(t), freePort(t), [2]string{freePort(t), freePort(t)}
+	p.ports = map[string]string{}
+	for _, named := range []string{"5672", "15672", "5671", "15671", "61613", "15674"} {
+		_, p.ports[named], _ = strings.Cut(port.Reserve(t), ":")
+	}
 	installed := filepath.Join(scratch, "bin") // not bin: other pages are running what is there
 	path := strings.Join([]string{installed, bin, os.Getenv("PATH")}, string(os.PathListSeparator))
 	p.env = append(p.env, "PATH="+path, "GOBIN="+installed, "WARREN_DATA="+filepath.Join(scratch, "warren-data"),
-		"WARREN_LISTEN=127.0.0.1:"+p.port, "WARREN_MANAGEMENT=127.0.0.1:"+p.api)
+		"WARREN_LISTEN=127.0.0.1:"+p.ports["5672"], "WARREN_MANAGEMENT=127.0.0.1:"+p.ports["15672"])
 	return p
-}
-
-// freePort returns a port on which the commands of a page may listen until the test ends.
-func freePort(t *testing.T) string {
-	_, number, _ := strings.Cut(port.Reserve(t), ":")
-	return number
 }
 
 // check checks one block and returns how many commands it ran.
@@ -209,11 +204,20 @@ func (p *page) run(script string) (string, error) {
 	cmd.WaitDelay = time.Minute // for what it has printed, too: a busy machine may take a while to read that
 	cmd.Dir, cmd.Env = p.dir, p.environment()
 	out, err := cmd.CombinedOutput()
-	return strings.NewReplacer(":"+p.port, ":5672", ":"+p.api, ":15672", p.tls[0], "5671", p.tls[1], "15671").Replace(string(out)), err
+	var back []string
+	for named, free := range p.ports {
+		back = append(back, ":"+free, ":"+named)
+	}
+	return strings.NewReplacer(back...).Replace(string(out)), err
 }
 
+// withPort puts the free ports in the place of those that a page names.
 func (p *page) withPort(script string) string {
-	return strings.NewReplacer(":5672", ":"+p.port, ":15672", ":"+p.api, ":5671", ":"+p.tls[0], ":15671", ":"+p.tls[1], "/5671", "/"+p.tls[0]).Replace(script)
+	var pairs []string
+	for named, free := range p.ports {
+		pairs = append(pairs, ":"+named, ":"+free)
+	}
+	return strings.NewReplacer(pairs...).Replace(script)
 }
 
 // environment names the page's broker once there is one.
@@ -221,7 +225,7 @@ func (p *page) environment() []string {
 	if p.broker == nil {
 		return p.env
 	}
-	return append(slices.Clip(p.env), "AMQP_URL=amqp://guest:guest@127.0.0.1:"+p.port+"/", "WARREN_API=http://127.0.0.1:"+p.api)
+	return append(slices.Clip(p.env), "AMQP_URL=amqp://guest:guest@127.0.0.1:"+p.ports["5672"]+"/", "WARREN_API=http://127.0.0.1:"+p.ports["15672"])
 }
 
 // start starts a broker and waits until all its listeners are open.
@@ -229,7 +233,7 @@ func (p *page) start(b block, fail func(string, ...any)) {
 	p.stop()
 	env := slices.Clip(p.env)
 	if p.hasCertificate(b.text) { // without one nothing listens there
-		env = append(env, "WARREN_TLS_LISTEN=127.0.0.1:"+p.tls[0], "WARREN_TLS_MANAGEMENT=127.0.0.1:"+p.tls[1])
+		env = append(env, "WARREN_TLS_LISTEN=127.0.0.1:"+p.ports["5671"], "WARREN_TLS_MANAGEMENT=127.0.0.1:"+p.ports["15671"])
 	}
 	p.broker = p.spawn(strings.TrimSpace(b.text), env)
 	if !p.broker.await(func(out string) bool { return strings.Contains(out, "clients can connect") }) {
