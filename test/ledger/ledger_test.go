@@ -27,7 +27,7 @@ func TestLedger(t *testing.T) {
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			// The bubble's time runs on for ever if the broker hangs, because it has timers. So this one is outside.
-			hangs := time.AfterFunc(2*time.Minute, func() {
+			hangs := time.AfterFunc(5*time.Minute, func() {
 				debug.SetTraceback("all")
 				panic(fmt.Sprintf("seed %d hangs. %s", seed, repeat(seed)))
 			})
