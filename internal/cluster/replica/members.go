@@ -225,7 +225,10 @@ func (r *Replica) mayReplace(name string) error {
 
 func (r *Replica) mayRemove(name string) error {
 	left := slices.DeleteFunc(slices.Sorted(maps.Keys(r.machine.Nodes)), func(n string) bool { return n == name })
+	_, member := r.memberNamed(name)
 	switch {
+	case len(left) == len(r.machine.Nodes) && member: // it has left the list, and tendMembers does the rest
+		return ErrWait
 	case len(left) == len(r.machine.Nodes):
 		return refuse("no node of the cluster has the name %s: its nodes are %s", name, list(left))
 	case len(left) < fewestNodes:
