@@ -89,9 +89,9 @@ type Config struct {
 	// ConnectionRate bounds how many connections the broker accepts a second. Further ones wait in
 	// the operating system's queue. 0 means no limit.
 	ConnectionRate int
-	// EventLoops is the number of threads that serve AMQP connections without TLS, on Linux only.
+	// EventLoops is the number of threads that serve the connections of clients, on Linux only.
 	// One for every two processors is a good value for a program that is only a broker. 0 gives each
-	// connection its own goroutines; connections with TLS, and all connections on other systems, always
+	// connection its own goroutines; connections from Dial, and all connections on other systems, always
 	// have them. If Logger blocks, it holds up all connections of a loop.
 	EventLoops int
 	// ManagementConnections bounds the HTTP connections of each management listener. 0 means 1024.
