@@ -174,7 +174,7 @@ func TestARedriveThatGivesUpOnABlockedBrokerHasSentNothing(t *testing.T) {
 	declare(t, ch, "work", nil)
 	p := toolkittest.Publisher[order](t, c, reliable.ToQueue(orders))
 	b.FillDisk()
-	go p.Publish(t.Context(), order{}) // the broker only tells those who publish
+	go func() { _ = p.Publish(t.Context(), order{}) }() // the broker only tells those who publish
 	until(t, "the client is blocked", func() bool { return c.Health().Publish.Blocked })
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
