@@ -320,7 +320,7 @@ func limitSettings() []Setting {
 			func(c *Config) *int { return &c.Limits.MaxConnections }),
 		wholeSetting("limits.connection_rate", "AMQP connections accepted per second, so that many clients that reconnect at once do not slow down the others; 0 for no limit", 0, 1_000_000,
 			func(c *Config) *int { return &c.Limits.ConnectionRate }),
-		wholeSetting("limits.event_loops", "on Linux: number of threads that serve AMQP connections without TLS; 0 for one for every two processors, -1 to give each connection its own goroutines instead", -1, 256,
+		wholeSetting("limits.event_loops", "on Linux: number of threads that serve the connections of clients; 0 for one for every two processors, -1 to give each connection its own goroutines instead", -1, 256,
 			func(c *Config) *int { return &c.Limits.EventLoops }),
 		wholeSetting("limits.management_connections", "maximum number of HTTP connections to the management API; beyond that, new ones replace idle ones", 1, 65536,
 			func(c *Config) *int { return &c.Limits.ManagementConnections }),
