@@ -11,11 +11,12 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/internal/cli/clitest"
+	"github.com/warrenmq/warren/internal/testkit/port"
 )
 
 // beside starts a broker, and returns what runs warren ctl beside it without a user.
 func beside(t *testing.T, args ...string) (s *clitest.Server, api string, ctl func(string) clitest.Result) {
-	s = clitest.StartServer(t, append([]string{"--listen", "127.0.0.1:0", "--management", "127.0.0.1:0"}, args...)...)
+	s = clitest.StartServer(t, append([]string{"--listen", port.Reserve(t), "--management", port.Reserve(t)}, args...)...)
 	t.Cleanup(func() { s.Stop(); <-s.Code })
 	api = regexp.MustCompile(`http://[0-9.:]+`).FindString(s.Management)
 	return s, api, func(line string) clitest.Result {
