@@ -21,7 +21,7 @@ type HTTPRules struct {
 	// means 12 hours.
 	SessionAge time.Duration
 	// Headers are added to every answer, such as Strict-Transport-Security. The web page keeps its
-	// own Content-Security-Policy and Referrer-Policy.
+	// own Referrer-Policy, and sends its own Content-Security-Policy as well.
 	Headers map[string]string
 	// MetricsLogin requires a user with the tag monitoring for the paths below /metrics.
 	MetricsLogin bool

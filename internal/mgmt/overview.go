@@ -131,7 +131,11 @@ func (q *request) effectiveConfig() error {
 }
 
 func (q *request) whoami() error {
-	return q.Reply(object{{"name", q.Caller.Name}, {"tags", q.Caller.Tags}, {"is_internal_user", q.Caller.Internal()}})
+	who := object{{"name", q.Caller.Name}, {"tags", q.Caller.Tags}, {"is_internal_user", q.Caller.Internal()}}
+	if age := q.SessionAge(); age > 0 {
+		who = who.With("login_session_timeout", max(1, int(age.Minutes())))
+	}
+	return q.Reply(who)
 }
 
 // ownPermissions lists the caller's permissions, so that the web page offers only what they allow. It answers null if

@@ -24,7 +24,7 @@ as_peer() {
     RABBITMQ_NODENAME="peer$port@localhost" RABBITMQ_NODE_IP_ADDRESS=127.0.0.1 RABBITMQ_NODE_PORT="$port"
     ERL_EPMD_ADDRESS=127.0.0.1 ERL_EPMD_PORT="$epmd" RABBITMQ_DIST_PORT="$((port + 20000))"
     RABBITMQ_MNESIA_BASE="$seen/mnesia" RABBITMQ_LOG_BASE="$seen/log" RABBITMQ_CONF_ENV_FILE="$seen/env.conf"
-    RABBITMQ_CONFIG_FILE="$seen/rabbitmq.conf" RABBITMQ_ENABLED_PLUGINS_FILE="$seen/enabled_plugins"
+    RABBITMQ_CONFIG_FILE="$seen/rabbitmq" RABBITMQ_ENABLED_PLUGINS_FILE="$seen/enabled_plugins"
     RABBITMQ_PID_FILE="$seen/pid")
   if [ "$(id -u)" = 0 ]; then
     enter setpriv --reuid rabbitmq --regid rabbitmq --clear-groups "${env[@]}" "$@"

@@ -3,7 +3,7 @@
 # from a temporary folder, with the entries of slapd.ldif.
 #   slapd-debian.sh start [PORT]   install if missing (needs root), start with fresh data on 127.0.0.1:PORT
 #                                  (default 3890; with StartTLS) and PORT+1 (LDAPS), and print the URL.
-#                                  The URL's parameter ca names the file with the server's certificate.
+#                                  The URL's parameter ca names the authority; TLS needs the cert.pem and key.pem beside it.
 #   slapd-debian.sh stop [PORT]    stop it and remove its data
 # Nothing is started twice: start on a port that answers already only prints the URL.
 set -euo pipefail
@@ -27,7 +27,10 @@ start() {
   answers && return
   install_package
   rm -rf "$dir"; mkdir -p "$dir/data"
-  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30 -subj /CN=slapd \
+  local new=(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30)
+  "${new[@]}" -subj /CN=authority -keyout "$dir/ca.key" -out "$dir/ca.pem" 2> "$dir/openssl.log"
+  # One certificate for the server and its clients.
+  "${new[@]}" -subj /CN=slapd -CA "$dir/ca.pem" -CAkey "$dir/ca.key" -addext basicConstraints=CA:FALSE \
     -addext subjectAltName=IP:127.0.0.1,DNS:localhost -keyout "$dir/key.pem" -out "$dir/cert.pem" 2> "$dir/openssl.log"
   # With bind_anon_dn a bind with an empty password succeeds, as it does in Active Directory.
   cat > "$dir/slapd.conf" <<CONF
@@ -38,6 +41,8 @@ modulepath /usr/lib/ldap
 moduleload back_mdb
 pidfile $dir/pid
 allow bind_anon_dn
+TLSVerifyClient demand
+TLSCACertificateFile $dir/ca.pem
 TLSCertificateFile $dir/cert.pem
 TLSCertificateKeyFile $dir/key.pem
 database mdb
@@ -61,7 +66,7 @@ stop() {
 }
 
 case $cmd in
-start) start; echo "ldap://127.0.0.1:$port?ca=$dir/cert.pem" ;;
+start) start; echo "ldap://127.0.0.1:$port?ca=$dir/ca.pem" ;;
 stop)  stop ;;
 *)     sed -n 2,8p "$0" >&2; exit 2 ;;
 esac

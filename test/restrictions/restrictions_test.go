@@ -1,6 +1,7 @@
 package restrictions
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -14,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/warrenmq/warren/broker"
@@ -31,19 +33,28 @@ func TestSameFileSameAnswers(t *testing.T) {
 	if len(files) == 0 {
 		t.Fatal("there are no files")
 	}
+	port, _ := strconv.Atoi(os.Getenv("WARREN_RABBITMQ_PORT"))
+	var all sync.WaitGroup // not t.Parallel, which allows only as many as there are processors: they mostly wait
 	for _, file := range files {
-		t.Run(filepath.Base(file), func(t *testing.T) {
-			s, record := newSite(t, file), strings.TrimSuffix(file, ".conf")+".txt"
-			if port, _ := strconv.Atoi(os.Getenv("WARREN_RABBITMQ_PORT")); port == 0 {
-				t.Parallel()
-			} else if answers := s.ask(s.startRabbitMQ(t, port)); os.Getenv("WARREN_RECORD") != "" {
-				write(t, record, answers)
-			} else {
-				compare(t, "RabbitMQ", answers, read(t, record))
-			}
-			compare(t, "WarrenMQ", s.ask(s.startWarren(t)), read(t, record))
-		})
+		all.Go(func() { t.Run(filepath.Base(file), func(t *testing.T) { compareOn(t, file, port) }) })
+		if port != 0 {
+			all.Wait()
+		}
 	}
+	all.Wait()
+}
+
+// compareOn starts no RabbitMQ if its port is 0.
+func compareOn(t *testing.T, file string, port int) {
+	s, record := newSite(t, file), strings.TrimSuffix(file, ".conf")+".txt"
+	switch {
+	case port == 0:
+	case os.Getenv("WARREN_RECORD") != "":
+		write(t, record, s.ask(s.startRabbitMQ(t, port)))
+	default:
+		compare(t, "RabbitMQ", s.ask(s.startRabbitMQ(t, port)), read(t, record))
+	}
+	compare(t, "WarrenMQ", s.ask(s.startWarren(t)), read(t, record))
 }
 
 func compare(t *testing.T, who string, got, want map[string]string) {
@@ -84,6 +95,8 @@ func read(t *testing.T, name string) map[string]string {
 // site is a rabbitmq.conf with the files that it names, and the certificates of its clients.
 type site struct {
 	dir, conf string
+	fill      []string // more names in braces, each followed by its value
+	accounts  map[string]account
 	servers   *certtest.Authority
 	clients   map[string]*tls.Certificate
 }
@@ -93,8 +106,11 @@ func newSite(t *testing.T, file string) *site {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &site{dir: t.TempDir(), conf: "listeners.tcp.default = 127.0.0.1:{amqp}\ndistribution.listener.interface = 127.0.0.1\n" + string(conf),
-		servers: certtest.NewAuthority(t, "servers")}
+	s := &site{dir: t.TempDir(), conf: "distribution.listener.interface = 127.0.0.1\n" + string(conf),
+		servers: certtest.NewAuthority(t, "servers"), accounts: map[string]account{}}
+	if !s.has("NODE_PORT=") {
+		s.conf = "listeners.tcp.default = 127.0.0.1:{amqp}\n" + s.conf
+	}
 	issuer := s.servers.Intermediate(t, "issuer") // clients know only the root, and brokers find this one in cacertfile
 	for _, name := range []string{"amqp", "web"} {
 		issuer.Issue(t, func(c *x509.Certificate) { c.Subject.CommonName, c.DNSNames = name, []string{"localhost"} }).Write(t, s.dir, name)
@@ -117,45 +133,69 @@ func newSite(t *testing.T, file string) *site {
 		"no certificate": {}, "app": issue(apps), "operator": issue(operators), "app without the names": new(apps.Client(t, "otto").TLS(t)),
 		"app below one authority": issue(branch, apps), "app below two authorities": issue(branch.Intermediate(t, "team"), branch, apps),
 	}
+	apps.Client(t, "broker").Write(t, s.dir, "broker")
+	s.addDirectory(t)
+	s.addWebServer(t, apps)
 	var users []map[string]string
 	for _, name := range []string{"anna", "otto", "CN=anna", "anna.example", "a@example.com", "b@example.com", "spiffe://example.com/anna"} {
 		users = append(users, map[string]string{"name": name, "password": "secret", "tags": "administrator"})
 	}
-	definitions, _ := json.Marshal(map[string]any{"users": users, "vhosts": []map[string]string{{"name": "closed"}}})
+	definitions, _ := json.Marshal(map[string]any{"users": users, "vhosts": []map[string]string{{"name": "closed"}, {"name": "shop"}},
+		"permissions": []map[string]string{{"user": "otto", "vhost": "shop", "configure": "^allowed$", "write": ".*", "read": ".*"}}})
 	certtest.WriteFile(t, filepath.Join(s.dir, "definitions.json"), definitions)
 	return s
 }
 
+func (s *site) has(text string) bool { return strings.Contains(s.conf, text) }
+
 // writeConf fills in the folder, as the broker sees it, and the ports. It returns the addresses.
+// A line "## NAME" begins another file than rabbitmq.conf.
 func (s *site) writeConf(t *testing.T, dir string, port int) map[string]string {
-	text, at := strings.ReplaceAll(s.conf, "{dir}", dir), map[string]string{}
+	text, at := strings.NewReplacer(append(s.fill, "{dir}", dir)...).Replace(s.conf), map[string]string{}
 	for i, name := range listeners() {
 		text = strings.ReplaceAll(text, "{"+name+"}", strconv.Itoa(port+i))
 		at[name] = "127.0.0.1:" + strconv.Itoa(port+i)
 	}
-	certtest.WriteFile(t, filepath.Join(s.dir, "rabbitmq.conf"), []byte(text))
+	for file := range strings.SplitSeq("rabbitmq.conf\n"+text, "\n## ") {
+		name, content, _ := strings.Cut(file, "\n")
+		if err := os.MkdirAll(filepath.Dir(filepath.Join(s.dir, name)), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		certtest.WriteFile(t, filepath.Join(s.dir, name), []byte(content+"\n"))
+	}
 	return at
 }
 
 func (s *site) startRabbitMQ(t *testing.T, port int) map[string]string {
 	at := s.writeConf(t, "/mnt", port)
-	run := func(verb string) {
-		cmd := exec.Command("../peers/rabbitmq-forky.sh", verb, strconv.Itoa(port))
-		cmd.Env = append(os.Environ(), "WARREN_RABBITMQ_FILES="+s.dir, "WARREN_RABBITMQ_PLUGINS=rabbitmq_auth_mechanism_ssl,rabbitmq_prometheus")
+	// The script sets RABBITMQ_NODE_PORT, and waits for that port.
+	port += max(0, slices.IndexFunc(listeners(), func(name string) bool { return s.has("NODE_PORT={" + name + "}") }))
+	plugins := "rabbitmq_auth_mechanism_ssl,rabbitmq_prometheus"
+	for _, backend := range []string{"cache", "http", "ldap", "oauth2"} {
+		if s.has("auth_" + backend + ".") {
+			plugins += ",rabbitmq_auth_backend_" + backend
+		}
+	}
+	run := func(verb string, more ...string) {
+		cmd := exec.Command("../peers/rabbitmq-forky.sh", append([]string{verb, strconv.Itoa(port)}, more...)...)
+		cmd.Env = append(os.Environ(), "WARREN_RABBITMQ_FILES="+s.dir, "WARREN_RABBITMQ_PLUGINS="+plugins)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", verb, err, out)
 		}
 	}
-	t.Cleanup(func() { run("stop") })
+	t.Cleanup(func() { run("kill"); run("stop") })
 	run("start")
-	awaitListener(t, at["amqps"])
+	run("ctl", "await_startup")
 	return at
 }
 
 // startWarren gives each address of the configuration a free port instead.
 func (s *site) startWarren(t *testing.T) map[string]string {
 	named := s.writeConf(t, s.dir, 1)
-	c, err := config.Load(config.Sources{File: filepath.Join(s.dir, "rabbitmq.conf"), Flags: map[string][]string{"memory": {"true"}}})
+	c, err := config.Load(config.Sources{File: s.dir, Flags: map[string][]string{"memory": {"true"}}, Getenv: func(name string) (string, bool) {
+		value, ok := map[string]string{"RABBITMQ_CONF_ENV_FILE": filepath.Join(s.dir, "env.conf"), "RABBITMQ_NODE_IP_ADDRESS": "127.0.0.1"}[name]
+		return value, ok
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,8 +205,14 @@ func (s *site) startWarren(t *testing.T) map[string]string {
 	}
 	t.Cleanup(func() { b.Shutdown(context.Background()) })
 	opened := map[string]string{}
+	if len(c.Listen) > 1 || len(c.TLS.Listen) > 1 {
+		t.Errorf("there are more listeners than the file asks for: %v, %v", c.Listen, c.TLS.Listen)
+	}
+	if !c.TLS.On() {
+		c.TLS = config.TLS{} // it has the default addresses
+	}
 	for address, serve := range map[string]func(net.Listener) error{
-		c.Listen[0]: b.Serve, c.TLS.Listen[0]: b.ServeTLS, c.Management: b.ServeManagement,
+		cmp.Or(c.Listen...): b.Serve, cmp.Or(c.TLS.Listen...): b.ServeTLS, c.Management: b.ServeManagement,
 		c.TLS.Management: b.ServeManagementTLS, c.Metrics: b.ServeMetrics, c.TLS.Metrics: b.ServeMetricsTLS,
 	} {
 		if address == "" {

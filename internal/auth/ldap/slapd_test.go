@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"testing"
@@ -196,13 +197,20 @@ func TestTLS(t *testing.T) {
 	if ca, err := os.ReadFile(u.Query().Get("ca")); err != nil || !trusted.AppendCertsFromPEM(ca) {
 		t.Fatal("no certificate: ", err)
 	}
+	dir := filepath.Dir(u.Query().Get("ca"))
+	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	own := []tls.Certificate{pair}
 	port, _ := strconv.Atoi(u.Port())
 	for _, c := range []Config{
 		{StartTLS: true, Servers: []string{u.Host}},
 		{LDAPS: true, Servers: []string{fakeServer(t, func(net.Conn) {}), net.JoinHostPort(u.Hostname(), strconv.Itoa(port+1))}},
 	} {
 		for trust, want := range map[*tls.Config]string{
-			{RootCAs: trusted}: "in", {RootCAs: x509.NewCertPool()}: "no answer", {RootCAs: trusted, ServerName: "other"}: "no answer",
+			{RootCAs: trusted, Certificates: own}: "in", {RootCAs: trusted}: "no answer",
+			{RootCAs: x509.NewCertPool(), Certificates: own}: "no answer", {RootCAs: trusted, Certificates: own, ServerName: "other"}: "no answer",
 		} {
 			c.UserDNPattern, c.TLS = people, trust
 			if _, err := login(t, open(t, c), "anna"); outcome(err) != want {

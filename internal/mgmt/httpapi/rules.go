@@ -33,8 +33,15 @@ func (a *Router) rulesFor(r *http.Request) Rules {
 	if _, local := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr); local {
 		return Rules{}
 	}
-	return a.Rules
+	rules := a.Rules
+	if r.Context().Value(onMetricsListener{}) != nil {
+		rules.NoPasswords = false // as in RabbitMQ, it is a rule of the management API alone
+	}
+	return rules
 }
+
+// SessionAge returns the rule of that name.
+func (q *Request) SessionAge() time.Duration { return q.router.rulesFor(q.HTTP).SessionAge }
 
 type onMetricsListener struct{}
 
@@ -84,7 +91,7 @@ func (q *Request) admitToPage() error {
 
 // beginSession logs a browser in, and reports whether the caller may do that.
 func (q *Request) beginSession(c Caller) bool {
-	now, age := q.router.Now(), q.router.rulesFor(q.HTTP).SessionAge
+	now, age := q.router.Now(), q.SessionAge()
 	if end := now.Add(age); age > 0 && (c.Expires.IsZero() || c.Expires.After(end)) {
 		c.Expires = end
 	}

@@ -83,7 +83,8 @@ func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	header := w.Header()
 	header.Set("Content-Type", f.contentType)
-	header.Set("Content-Security-Policy", policy)
+	// A browser keeps to all policies, so an operator's holds beside this one.
+	header["Content-Security-Policy"] = append([]string{policy}, header["Content-Security-Policy"]...)
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Referrer-Policy", "no-referrer")
 	header.Set("Cache-Control", "no-cache") // the browser asks each time, which costs a 304
