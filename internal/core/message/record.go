@@ -22,6 +22,7 @@ const (
 	bodySizeAt  = wire.FrameHeaderSize + 4 // offset of the body size within the header frame
 	propsAt     = wire.FrameHeaderSize + 12
 	methodBasic = 60
+	idPublish   = 40
 	idDeliver   = 60
 	idGetOk     = 71
 	idReturn    = 50
@@ -166,9 +167,16 @@ func (r Record) appendReframed(dst []byte, t Target) []byte {
 	return wire.AppendBodyFrames(dst, t.Channel, r.AppendBody(nil), t.FrameMax)
 }
 
+// appendPublish appends basic.publish without allocating. It cuts names at 255 bytes.
+func appendPublish(dst []byte, exchange, key string) []byte {
+	dst = appendMethodHead(dst, 0, idPublish, 4+2+1+min(len(exchange), 255)+1+min(len(key), 255)+1)
+	dst = amqp.AppendShortstr(amqp.AppendShortstr(append(dst, 0, 0), exchange), key)
+	return append(dst, 0, wire.FrameEnd)
+}
+
 // Build creates a record from its parts. props is the raw property flags and list.
 func Build(dst []byte, exchange, key string, props, body []byte, frameMax uint32) Record {
-	dst = wire.AppendMethodFrame(dst, 0, &wire.BasicPublish{Exchange: exchange, RoutingKey: key})
+	dst = appendPublish(dst, exchange, key)
 	dst = wire.AppendHeaderFrame(dst, 0, uint64(len(body)), props)
 	return wire.AppendBodyFrames(dst, 0, body, frameMax)
 }
@@ -176,7 +184,7 @@ func Build(dst []byte, exchange, key string, props, body []byte, frameMax uint32
 // Rewrite appends a copy of r with another route and other properties. It copies the body
 // frames unchanged.
 func (r Record) Rewrite(dst []byte, exchange, key string, p *amqp.Properties) Record {
-	dst = wire.AppendMethodFrame(dst, 0, &wire.BasicPublish{Exchange: exchange, RoutingKey: key})
+	dst = appendPublish(dst, exchange, key)
 	dst = wire.AppendHeaderFrame(dst, 0, r.BodyBytes(), p.AppendTo(nil))
 	at := r.headerAt()
 	return append(dst, r[at+frameLen(r[at:]):]...)
