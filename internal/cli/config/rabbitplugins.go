@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,17 +14,21 @@ import (
 )
 
 // readPlugins names the enabled plugins that the broker lacks. It closes the ports of those that
-// are not enabled, unless a setting asks for them: RabbitMQ does not open them either.
+// are not enabled, unless a setting asks for them: RabbitMQ does not open them either. Those for
+// STOMP open their ports.
 func (f *rabbitFiles) readPlugins() error {
 	place, plugins, err := f.enabledPlugins()
 	if place == "" || err != nil {
 		return err
 	}
 	management, metrics := false, false
+	implied := map[string]string{} // values of settings, by key
 	for _, name := range plugins {
 		management = management || strings.HasSuffix(name, "_management") || name == "rabbitmq_top" || name == "rabbitmq_tracing"
 		metrics = metrics || strings.HasSuffix(name, "_prometheus")
+		maps.Copy(implied, pluginListeners(name))
 		switch {
+		case name == "rabbitmq_stomp", name == "rabbitmq_web_stomp":
 		case name == "rabbitmq_trust_store":
 			f.c.refuse(place, name, "warren has no list of trusted certificates; let clients in by a CA of their own, with ssl_options.cacertfile")
 		case slices.Contains(authBackendNames(), strings.TrimPrefix(name, "rabbitmq_auth_backend_")):
@@ -31,16 +36,15 @@ func (f *rabbitFiles) readPlugins() error {
 			f.note(place, name, cmp.Or(definitions.UnneededPlugins()[name], "warren has no such plugin"))
 		}
 	}
-	closed := map[string]string{}
 	if !management {
-		closed["management"] = off
+		implied["management"] = off
 	}
 	if !metrics {
 		// The port of the management API would show the names of all queues without a login.
-		closed["metrics"], closed["metrics_apart"] = off, "true"
+		implied["metrics"], implied["metrics_apart"] = off, "true"
 	}
 	for _, s := range Settings() {
-		if value, ok := closed[s.Key]; ok && !f.c.Named(s.Key) {
+		if value, ok := implied[s.Key]; ok && !f.c.Named(s.Key) {
 			if err := f.c.apply(s, []string{value}, place); err != nil {
 				return err
 			}

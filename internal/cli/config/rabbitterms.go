@@ -117,7 +117,7 @@ func (w *termWriter) refuse(path string, t erlterm.Term, why string) {
 }
 
 func (w *termWriter) write(path, key string, t erlterm.Term) {
-	if (path == "rabbit.tcp_listen_options" || path == "kernel.inet_default_listen_options") && slices.ContainsFunc(t.Items, narrowsListener) {
+	if (path == "rabbit.tcp_listen_options" || path == "rabbitmq_stomp.tcp_listen_options" || path == "kernel.inet_default_listen_options") && slices.ContainsFunc(t.Items, narrowsListener) {
 		w.refuse(path, t, "warren takes no address or device from here; put the address into each listener, as in listeners.tcp.default = 127.0.0.1:5672")
 		return
 	}
@@ -152,9 +152,9 @@ func (w *termWriter) writePlain(path, key string, t erlterm.Term) bool {
 	}
 	switch {
 	case len(t.Items) > 0:
-	case key == "prometheus.tcp":
+	case key == "prometheus.tcp", key == "web_stomp.tcp", key == "web_stomp.ssl":
 		w.put(key+".listener", t, "none")
-	case slices.Contains([]string{"listeners.tcp", "listeners.ssl", "management.cors.allow_origins", "auth_ldap.servers"}, key):
+	case slices.Contains([]string{"listeners.tcp", "listeners.ssl", "stomp.listeners.tcp", "stomp.listeners.ssl", "web_stomp.allow_origins", "management.cors.allow_origins", "auth_ldap.servers"}, key):
 		w.put(key, t, "none")
 	default:
 		w.put(key, t, "") // in Erlang, [] and "" are the same
@@ -176,7 +176,7 @@ func (w *termWriter) writeList(path, key string, t erlterm.Term) bool {
 	}
 	var item func(number string, t erlterm.Term) bool
 	switch key {
-	case "listeners.tcp", "listeners.ssl":
+	case "listeners.tcp", "listeners.ssl", "stomp.listeners.tcp", "stomp.listeners.ssl":
 		if len(t.Items) == 0 {
 			return false
 		}

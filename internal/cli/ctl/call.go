@@ -26,6 +26,8 @@ type call struct {
 	args   []string
 	output *output
 	socket *local.Transport
+	// connect sets api, for a local verb that needs the broker after all.
+	connect func() error
 	// asRabbit: the program was called by the name of one of RabbitMQ's tools.
 	asRabbit bool
 }

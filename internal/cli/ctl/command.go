@@ -192,15 +192,25 @@ func (o *options) run(cmd *cobra.Command, v *Verb, args []string) error {
 		return err
 	}
 	c := &call{cmd: cmd, args: args, vhost: o.vhost, output: &o.output, to: &o.to, asRabbit: o.asRabbit()}
-	if !v.local {
+	c.connect = func() error {
 		api, uri, err := o.api.AlwaysClient(cmd, &o.to)
 		if err != nil {
 			return err
 		}
-		defer api.Close()
 		c.api, c.user, c.socket = api, uri.Username, o.preferSocket(cmd, api)
 		if !cmd.Flags().Changed("vhost") {
 			c.vhost = uri.Vhost
+		}
+		return nil
+	}
+	defer func() {
+		if c.api != nil {
+			c.api.Close()
+		}
+	}()
+	if !v.local {
+		if err := c.connect(); err != nil {
+			return err
 		}
 	}
 	return v.run(c)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/warrenmq/warren/internal/cli/config"
 	"github.com/warrenmq/warren/internal/cli/local"
+	"github.com/warrenmq/warren/internal/client/mgmtclient"
 	brokerstatus "github.com/warrenmq/warren/internal/core/status"
 	"github.com/warrenmq/warren/internal/mgmt/definitions"
 )
@@ -47,6 +48,8 @@ func plugins(c *call) error {
 				}
 			} else if why, missing := definitions.MissingPlugin(name); missing {
 				failed = append(failed, fmt.Errorf("plugin %s is not here: %s", name, why))
+			} else if p, ok := definitions.ProtocolPlugins()[name]; ok && !c.listensFor(p) {
+				failed = append(failed, fmt.Errorf("plugin %s is not enabled: %s", name, p.HowToEnable(name)))
 			}
 		}
 		if err := errors.Join(failed...); err != nil {
@@ -57,6 +60,11 @@ func plugins(c *call) error {
 		}
 		return nil
 	case "disable":
+		for name, p := range definitions.ProtocolPlugins() {
+			if slices.Contains(names, name) && c.listensFor(p) {
+				return fmt.Errorf("plugin %s stays enabled: to close its port, restart the broker without its listener", name)
+			}
+		}
 		return c.say("nothing was changed: what the plugins here do is part of the broker")
 	case "directories":
 		return c.say("there are no folders for plugins: what they do is part of the broker")
@@ -98,6 +106,15 @@ func (c *call) preparePlugins(action string, names []string) error {
 		return fmt.Errorf("the list of plugins cannot be changed: %w", err)
 	}
 	return c.say("the broker reads the list of plugins when it starts, and names those that it lacks")
+}
+
+// listensFor reports whether a broker answers, and has a listener of the plugin's protocol.
+func (c *call) listensFor(p definitions.ProtocolPlugin) bool {
+	if c.api == nil && c.connect() != nil {
+		return false
+	}
+	all, _ := c.listeners()
+	return slices.ContainsFunc(all, func(l mgmtclient.Object) bool { return slices.Contains(p.Listeners, l.Text("protocol")) })
 }
 
 func (c *call) listPlugins() error {
