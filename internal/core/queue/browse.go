@@ -86,7 +86,9 @@ func (m *Machine) Pick(now Time, s Seq, out *Output) (Delivery, bool) {
 		waitsFor := f.each[s.level()].out // its key still waits for the same message
 		defer func() { f.each[s.level()].out = waitsFor }()
 	}
-	return m.handOut(l, s.level(), p, s.pos(), nil, nil, false, out), true
+	var d Delivery
+	m.handOut(l, s.level(), p, s.pos(), &d, out)
+	return d, true
 }
 
 // Deadline returns when a message expires whose page is in memory, Never if it does not.

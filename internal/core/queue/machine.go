@@ -171,7 +171,10 @@ func (m *Machine) Dispatch(now Time, out *Output) {
 		if c == nil {
 			return
 		}
-		out.Deliveries = append(out.Deliveries, m.handOut(l, level, p, pos, record, c, c.NoAck, out))
+		out.Deliveries = append(out.Deliveries, Delivery{})
+		d := &out.Deliveries[len(out.Deliveries)-1]
+		d.Consumer, d.Record, d.Done = c, record, c.NoAck
+		m.handOut(l, level, p, pos, d, out)
 	}
 }
 
@@ -248,25 +251,26 @@ func (m *Machine) head(now Time, polled bool, out *Output) (*list, int, *page, u
 	return nil, 0, nil, 0, nil
 }
 
-func (m *Machine) handOut(l *list, level int, p *page, pos uint64, record []byte, c *Consumer, noAck bool, out *Output) Delivery {
+// handOut completes a delivery that has its Consumer, Record and Done. It works in place, because a Delivery is costly to copy.
+func (m *Machine) handOut(l *list, level int, p *page, pos uint64, d *Delivery, out *Output) {
 	if m.fair != nil {
 		m.fair.served(level, pos)
-		if subqueue, ok := m.backlogSubqueue(makeSeq(level, pos), p.entries[pos%pageLen].Ref, record); ok {
+		if subqueue, ok := m.backlogSubqueue(makeSeq(level, pos), p.entries[pos%pageLen].Ref, d.Record); ok {
 			m.backlog.addBusy(subqueue, makeSeq(level, pos))
 		}
 	}
 	e := p.entries[pos%pageLen]
 	m.ready--
 	m.readyBytes -= int64(e.BodyBytes)
-	m.totals.handedOut(c != nil, noAck, e.Flags&Redelivered != 0)
-	d := Delivery{Consumer: c, Seq: makeSeq(level, pos), Entry: e, Record: record, Done: noAck}
+	m.totals.handedOut(d.Consumer != nil, d.Done, e.Flags&Redelivered != 0)
+	d.Seq, d.Entry = makeSeq(level, pos), e
 	if len(m.returns) > 0 {
 		d.ReturnCounts = m.returns[d.Seq]
 	}
-	if noAck {
+	if d.Done {
 		l.done(p, pos)
 		m.forget(d.Seq, e, out)
-		return d
+		return
 	}
 	l.take(p, pos, false)
 	l.with++
@@ -275,7 +279,6 @@ func (m *Machine) handOut(l *list, level int, p *page, pos uint64, record []byte
 	if e.Flags&Persistent != 0 {
 		out.Facts = extend(out.Facts, Delivered, d.Seq)
 	}
-	return d
 }
 
 // forget records that a message is done. The caller takes care of its body reference.
@@ -382,7 +385,8 @@ func (m *Machine) Get(now Time, noAck bool, out *Output) (Delivery, bool) {
 		}
 		return Delivery{}, false
 	}
-	d := m.handOut(l, level, p, pos, record, nil, noAck, out)
+	d := Delivery{Record: record, Done: noAck}
+	m.handOut(l, level, p, pos, &d, out)
 	m.Expire(now, out) // a message that is now at the head may be past its deadline
 	return d, true
 }

@@ -243,10 +243,13 @@ func (rt *Runtime) Record(r store.Ref) (message.Record, bool) {
 // never reused, so the record stays readable as long as the caller has its reference.
 func (rt *Runtime) Resident(ref uint64) (record []byte, ok bool) {
 	r := store.Ref(ref)
+	if !r.OnDisk() {
+		return rt.Arena.Record(r)
+	}
 	if r.Large() && !rt.Log.Resident(r) { // its blob has not been verified
 		return nil, false
 	}
-	return rt.Record(r)
+	return rt.Log.Message(r)
 }
 
 // load loads a record into memory. It blocks on the disk. An error means that the record cannot be

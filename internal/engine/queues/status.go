@@ -127,12 +127,16 @@ func (t *workerCounts) settle() {
 // of returns the counts for what q hands out to clients of a protocol. They are valid until the next call.
 func (t *workerCounts) of(q *Queue, p status.Protocol) *status.Counts {
 	if t.q != q || t.protocol != p {
-		if t.q != nil && (t.protocol != p || t.q.vh != q.vh || t.q.Type() != q.Type()) {
-			t.settle()
-		}
-		t.q, t.protocol = q, p
+		t.switchTo(q, p)
 	}
 	return &t.counts
+}
+
+func (t *workerCounts) switchTo(q *Queue, p status.Protocol) {
+	if t.q != nil && (t.protocol != p || t.q.vh != q.vh || t.q.Type() != q.Type()) {
+		t.settle()
+	}
+	t.q, t.protocol = q, p
 }
 
 // Type returns the queue's type.

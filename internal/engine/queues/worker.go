@@ -225,7 +225,10 @@ func (w *Worker) Record(q *Queue, d *queue.Delivery, from Records) message.Recor
 	if from != nil {
 		return from.Record(d)
 	}
-	rec := w.stored(d)
+	rec := message.Record(d.Record)
+	if rec == nil {
+		rec = w.stored(d)
+	}
 	if q.def.Delaying && d.Consumer != nil {
 		return w.handOver(q, d, rec)
 	}
