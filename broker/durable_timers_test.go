@@ -24,7 +24,8 @@ func TestTimersOfADurableBroker(t *testing.T) {
 	declare("long", amqp.Table{"x-message-ttl": 400, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
 	declare("unused", amqp.Table{"x-expires": 1})
 	must(t, ch.Confirm(false))
-	for _, q := range []string{"short", "long"} {
+	publish := func(q string) {
+		t.Helper()
 		c, err := ch.PublishWithDeferredConfirm("", q, false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: []byte(q)})
 		must(t, err)
 		if !c.Wait() {
@@ -38,13 +39,15 @@ func TestTimersOfADurableBroker(t *testing.T) {
 		for end := time.Now().Add(5 * time.Minute); time.Now().Before(end); <-tick.C {
 			q, err := ch.QueueDeclarePassive("dead", true, false, false, false, nil)
 			must(t, err)
-			if q.Messages >= count { // on a busy machine the second may have died before the first look
+			if q.Messages >= count {
 				return
 			}
 		}
 		t.Fatalf("%d messages did not die", count)
 	}
+	publish("short")
 	died(1)
+	publish("long") // with its confirm the first death is durable, too; otherwise both could die after the restart, in any order
 	b.Faults().Crash()
 	b = openAt(t, dir)
 	ch = channel(t, b)
