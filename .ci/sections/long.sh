@@ -14,7 +14,8 @@ section_long() {
   WARREN_MOVES=all go test -count=1 ./test/moves
   install 'command -v chromium' chromium
   WARREN_TEST_LARGE=2m WARREN_TEST_CHROMIUM=$(command -v chromium) go -C test/web test -count=1 -run TestLarge .
-  WARREN_RABBITMQ_PORT=$(free_port) go test -count=1 ./test/restrictions
+  WARREN_TEST_LDAP=$(peer slapd-debian) WARREN_RABBITMQ_PORT=$(free_port) go test -count=1 ./test/restrictions
+  test/interop/javasuite/run.sh "$warren"
   stop_peers # the next test needs a fresh node
   peer rabbitmq-forky
   WARREN_TEST_RABBITMQCTL="$PWD/test/peers/rabbitmq-forky.sh ctl $(peer_port rabbitmq-forky)" go test -count=1 -run TestSessionOfRabbitmqctl ./internal/cli

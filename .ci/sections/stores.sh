@@ -13,5 +13,5 @@ section_stores() {
   grep '^ok' "$log"
   say "$(grep -cE '^--- PASS' "$log") tests"
   say 'logins at an LDAP server'
-  WARREN_TEST_LDAP=$(peer slapd-debian) CGO_ENABLED=0 go test -count=1 ./internal/auth/ldap
+  WARREN_TEST_LDAP=$(peer slapd-debian) CGO_ENABLED=0 go test -count=1 ./internal/auth/ldap ./test/restrictions
 }

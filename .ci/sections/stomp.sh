@@ -1,0 +1,6 @@
+# Other people's STOMP clients: stomp.py, stompjs in Chromium, and Spring's broker relay.
+section_stomp() {
+  install 'command -v chromium && command -v openssl && command -v npm' chromium openssl npm
+  binary
+  test/stomp/clients.sh "$warren"
+}
