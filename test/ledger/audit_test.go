@@ -153,7 +153,7 @@ func (a *audit) matchQueues() {
 	made := false
 	for _, name := range a.names() {
 		was, is := a.before.queues[name], a.after.queues[name]
-		if was != nil && is != nil && was.Durable == is.Durable && reflect.DeepEqual(was.Arguments, is.Arguments) && !(a.restart && !was.Durable) {
+		if was != nil && is != nil && was.Durable == is.Durable && reflect.DeepEqual(was.Arguments, is.Arguments) && (!a.restart || was.Durable) {
 			is.past = was.past
 		} else {
 			a.changed[name] = true

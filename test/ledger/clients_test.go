@@ -141,8 +141,8 @@ func (w *world) commit(messages []*message, exchange string) error {
 	defer ch.Close()
 	w.must(ch.Tx())
 	for _, m := range messages {
-		ch.Publish(exchange, m.firstKeys[0], false, false, m.publishing()) // if it fails, so does the commit
-		synctest.Wait()                                                    // or the client might send a frame after it has confirmed the channel's end
+		_ = ch.Publish(exchange, m.firstKeys[0], false, false, m.publishing()) // if it fails, so does the commit
+		synctest.Wait()                                                        // or the client might send a frame after it has confirmed the channel's end
 	}
 	answer := confirmed
 	if err = ch.TxCommit(); err != nil {

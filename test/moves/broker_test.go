@@ -80,7 +80,7 @@ func start(t *testing.T, args ...string) *process {
 			t.Logf("warren %s said:\n%s", args[0], stderr.Bytes()[max(0, stderr.Len()-3000):])
 		}
 	})
-	timer := time.AfterFunc(patience, func() { p.cmd.Process.Kill() })
+	timer := time.AfterFunc(patience, func() { _ = p.cmd.Process.Kill() })
 	defer timer.Stop()
 	p.line, err = bufio.NewReader(stdout).ReadString('\n')
 	must(t, err)
@@ -89,8 +89,8 @@ func start(t *testing.T, args ...string) *process {
 
 // kill does nothing if the process has ended.
 func (p *process) kill() {
-	p.cmd.Process.Kill()
-	p.cmd.Wait()
+	_ = p.cmd.Process.Kill()
+	_ = p.cmd.Wait()
 }
 
 // api is a management API, or the page of warren ui.
@@ -174,7 +174,7 @@ func (b *broker) with(f func(ch *amqp.Channel)) {
 	if b.conn == nil || b.conn.IsClosed() {
 		conn, err := amqp.Dial(b.url)
 		must(b.t, err)
-		b.t.Cleanup(func() { conn.CloseDeadline(time.Now()) })
+		b.t.Cleanup(func() { _ = conn.CloseDeadline(time.Now()) })
 		b.conn = conn
 	}
 	ch, err := b.conn.Channel()

@@ -114,7 +114,7 @@ func meanwhile(w *world, f func()) {
 func deleteWhenEmpty(w *world) {
 	meanwhile(w, func() {
 		w.collect()
-		w.target.with(func(ch *amqp.Channel) { ch.QueueDelete(w.to, false, true, false) }) // refused unless it is empty
+		w.target.with(func(ch *amqp.Channel) { _, _ = ch.QueueDelete(w.to, false, true, false) }) // refused unless it is empty
 		w.declareTarget()
 	})
 }

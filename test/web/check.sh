@@ -24,12 +24,12 @@ fi
 # The page has no package.json, so the tools see a copy of it that has one.
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-cp -r package.json tsconfig.json eslint.config.js unit "$root/internal/mgmt/ui/static" "$work"
+cp -r package.json tsconfig.json eslint.config.js unit "$root/internal/mgmt/ui/static" "$root/test/stomp/clients" "$work"
 ln -s "$tools/node_modules" "$work/node_modules"
 (
   cd "$work"
   "$bin/tsc" -p .
-  "$bin/eslint" static
+  "$bin/eslint" static clients
   "$bin/prettier" --log-level warn --check static unit eslint.config.js
   node --test --test-reporter=dot unit/
 )

@@ -149,7 +149,7 @@ func (o *options) whyNotDelayed(ctx context.Context, vhost, exchange string) str
 		has[fmt.Sprintf("%#v", b)] = true
 	}
 	for _, b := range here {
-		if b.Source == exchange && !has[fmt.Sprintf("%#v", b)] && !(b.DestinationType == "queue" && notCopied[b.Destination]) {
+		if b.Source == exchange && !has[fmt.Sprintf("%#v", b)] && (b.DestinationType != "queue" || !notCopied[b.Destination]) {
 			return fmt.Sprintf("at the target, exchange %q has no binding to %q with key %q, so messages could be dropped when they are due", exchange, b.Destination, b.Key)
 		}
 	}
@@ -211,7 +211,7 @@ func (o *options) whyNot(q *stock) string {
 		return "a stream"
 	case q.exclusive:
 		return "exclusive to a connection"
-	case q.delays() && !(o.from.extended && o.to.extended):
+	case q.delays() && (!o.from.extended || !o.to.extended):
 		return "delayed messages, which only two WarrenMQs of this version or later can hand over; run again when they are due"
 	}
 	return ""

@@ -77,7 +77,7 @@ func findQueue(ctx context.Context, api *mgmtclient.Client, conn *amqp.Connectio
 	if err != nil {
 		return err
 	}
-	defer ch.QueueDelete(q.Name, false, false, false) // so that the caller's next list does not have it
+	defer func() { _, _ = ch.QueueDelete(q.Name, false, false, false) }() // so that the caller's next list does not have it
 	return await(ctx, queueWithin, func() (bool, error) {
 		err := api.Send(ctx, mgmtclient.Request{Method: http.MethodGet, Path: mgmtclient.Path("queues", conn.Config.Vhost, q.Name)}, nil)
 		if status, ok := errors.AsType[*mgmtclient.StatusError](err); ok && status.Code == http.StatusNotFound {

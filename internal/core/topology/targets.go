@@ -44,7 +44,7 @@ func (v *VHost) checkTargets(name string, r *DeclareQueue) *amqp.Error {
 	var missing []string
 	for _, t := range Targets(r.Args) {
 		if t.Kind == exchange.Queue && t.Name != name && v.queues[t.Name] == nil {
-			if err := r.Denied.Targets[t.Name]; err != nil {
+			if err := r.Targets[t.Name]; err != nil {
 				return err
 			}
 			missing = append(missing, t.Name)

@@ -25,7 +25,7 @@ func startShards(t *testing.T, addresses ...string) shards {
 		if err := server.Start(); err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { server.Process.Kill(); server.Wait() })
+		t.Cleanup(func() { _ = server.Process.Kill(); _ = server.Wait() })
 		until(t, address+" listens", func() bool {
 			conn, err := s.dial(t.Context(), "", address)
 			return err == nil && conn.Close() == nil

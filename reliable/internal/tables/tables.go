@@ -122,7 +122,7 @@ func create(ctx context.Context, db *sql.DB, d dialect.Dialect, parts []Part, lo
 	if err != nil {
 		return err
 	}
-	defer tx.Rollback() // does nothing after the commit
+	defer func() { _ = tx.Rollback() }() // does nothing after the commit
 	list := Statements(parts)
 	if d == dialect.Postgres {
 		list = append([]string{fmt.Sprintf("SET LOCAL lock_timeout = %d", lockTimeout.Milliseconds())}, list...)
