@@ -62,7 +62,7 @@ func (q *replies) confirmed(outcomes []engine.Outcome) (open bool) {
 		q.settled = o.Last
 		q.release(o.Result)
 	}
-	return true // publishes that wait for the disk keep the publisher for no longer than that takes
+	return true // also after the end of the connection: the group then drops the answers
 }
 
 // release sends the answers that are due. Their publishes have the result.

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"sync"
-	"time"
 	"unicode/utf8"
 
 	"github.com/coder/websocket"
@@ -95,21 +94,17 @@ func (c *Conn) CloseWrite() error {
 	return c.out.flush()
 }
 
-// Close closes the connection below.
+// Close closes the connection below. First it sends a close frame, without which a browser reports a failure, so the
+// caller sets a deadline for writes.
 func (c *Conn) Close() (err error) {
 	c.closed.Do(func() {
 		c.endpoint.open.Add(-1)
-		if c.out.owesAnswer() { // to the client's close frame; without it a browser reports a failure
-			_ = c.Conn.SetWriteDeadline(soon())
-			c.out.wait()
-		}
+		_ = c.CloseWrite() // fails if the client has gone
 		err = c.Conn.Close()
 		_ = c.ws.CloseNow() // it only frees the library's memory
 	})
 	return err
 }
-
-func soon() time.Time { return time.Now().Add(time.Second) }
 
 // maxUnsentBytes bounds the pongs for a client that does not read them.
 const maxUnsentBytes = 64 << 10
@@ -138,7 +133,7 @@ func (s *sender) Write(b []byte) (int, error) {
 		return 0, errors.New("the client sends pings, and does not read the pongs")
 	case !s.gathering && !s.flushing:
 		s.flushing = true
-		go s.wait()
+		go s.flushAlone()
 	}
 	s.unsent = append(s.unsent, b...)
 	return len(b), nil
@@ -172,14 +167,8 @@ func (s *sender) flush() (err error) {
 	return err
 }
 
-// wait returns when all that is unsent has been written. A failure shows at the next read or write.
-func (s *sender) wait() {
+// flushAlone writes what the reader has left. A failure shows at the next read or write.
+func (s *sender) flushAlone() {
 	s.turn.Lock()
 	_ = s.flush()
-}
-
-func (s *sender) owesAnswer() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.flushing
 }
