@@ -121,9 +121,11 @@ func (c *Conn) serve() {
 	if c.serveByLoop() {
 		return
 	}
-	c.srv.mu.Lock()
-	c.runOn(c.bottom())
-	c.srv.mu.Unlock()
+	if c.carrier != nil { // else socket stays: other goroutines close it, which they must not do with an upgraded one
+		c.srv.mu.Lock()
+		c.runOn(c.bottom())
+		c.srv.mu.Unlock()
+	}
 	c.writer.Add(1)
 	go c.writeLoop()
 	c.heartbeat.start(c)
