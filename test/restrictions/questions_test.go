@@ -199,7 +199,7 @@ func handshake(e endpoint) string {
 		return refused
 	}
 	defer c.Close()
-	io.WriteString(c, "GET /none HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	_, _ = io.WriteString(c, "GET /none HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	if n, _ := c.Read(make([]byte, 1)); n == 0 {
 		return refused
 	}
@@ -222,7 +222,7 @@ func login(e endpoint, mechanism, user string) (offered, who string) {
 		return refused, refused
 	}
 	defer c.Close()
-	io.WriteString(c, wire.ProtocolHeader)
+	_, _ = io.WriteString(c, wire.ProtocolHeader)
 	start, ok := next(c).(*wire.ConnectionStart)
 	if !ok {
 		return refused, refused
@@ -235,14 +235,14 @@ func login(e endpoint, mechanism, user string) (offered, who string) {
 		return fmt.Sprintf("%c%sS\x00\x00\x00%c%s", len(name), name, len(value), value)
 	}
 	response := map[string]string{"PLAIN": "\x00" + user + "\x00" + password(user), "AMQPLAIN": field("LOGIN", user) + field("PASSWORD", password(user))}
-	c.Write(wire.AppendMethodFrame(nil, 0, &wire.ConnectionStartOk{Mechanism: mechanism, Response: response[mechanism], Locale: "en_US",
+	_, _ = c.Write(wire.AppendMethodFrame(nil, 0, &wire.ConnectionStartOk{Mechanism: mechanism, Response: response[mechanism], Locale: "en_US",
 		ClientProperties: amqp.Table{{Key: "capabilities", Value: amqp.Table{{Key: "authentication_failure_close", Value: true}}}}}))
 	tune, ok := next(c).(*wire.ConnectionTune)
 	if !ok {
 		return offered, refused
 	}
-	c.Write(wire.AppendMethodFrame(nil, 0, &wire.ConnectionTuneOk{ChannelMax: tune.ChannelMax, FrameMax: tune.FrameMax}))
-	c.Write(wire.AppendMethodFrame(nil, 0, &wire.ConnectionOpen{VirtualHost: "closed"}))
+	_, _ = c.Write(wire.AppendMethodFrame(nil, 0, &wire.ConnectionTuneOk{ChannelMax: tune.ChannelMax, FrameMax: tune.FrameMax}))
+	_, _ = c.Write(wire.AppendMethodFrame(nil, 0, &wire.ConnectionOpen{VirtualHost: "closed"}))
 	if closed, ok := next(c).(*wire.ConnectionClose); ok {
 		_, who, _ = strings.Cut(closed.ReplyText, "refused for ")
 	}

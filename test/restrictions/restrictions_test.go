@@ -203,7 +203,7 @@ func (s *site) startWarren(t *testing.T) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { b.Shutdown(context.Background()) })
+	t.Cleanup(func() { _ = b.Shutdown(context.Background()) })
 	opened := map[string]string{}
 	if len(c.Listen) > 1 || len(c.TLS.Listen) > 1 {
 		t.Errorf("there are more listeners than the file asks for: %v, %v", c.Listen, c.TLS.Listen)
@@ -225,7 +225,7 @@ func (s *site) startWarren(t *testing.T) map[string]string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		go serve(l)
+		go func() { _ = serve(l) }() // until the broker shuts down
 		opened[address] = l.Addr().String()
 	}
 	at := map[string]string{}
