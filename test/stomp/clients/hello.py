@@ -1,6 +1,7 @@
 """The example of the manual. clients.sh runs it with another port."""
 
 import queue
+
 import stomp
 
 inbox: queue.Queue[stomp.utils.Frame] = queue.Queue()
