@@ -55,7 +55,7 @@ func record(folder, out string, each time.Duration) (err error) {
 	if err != nil {
 		return err
 	}
-	b, err := broker.Open(broker.Config{Dir: filepath.Join(folder, "data")})
+	b, err := broker.Open(broker.Config{Dir: filepath.Join(folder, "data"), EventLoops: 1}) // as "warren serve" runs
 	if err != nil {
 		return err
 	}
