@@ -23,7 +23,7 @@ type STOMP struct {
 	DefaultVHost string
 	// TopicExchange is the exchange behind /topic. Empty means amq.topic.
 	TopicExchange string
-	// ImplicitConnect lets clients leave out CONNECT. They are the default user, or that of their certificate.
+	// ImplicitConnect lets clients without WebSocket leave out CONNECT. They are the default user, or that of their certificate.
 	ImplicitConnect bool
 	// CertificateLogin logs in a client of ServeSTOMPTLS that names no user by its certificate; see TLS.LoginFrom.
 	CertificateLogin bool
@@ -48,7 +48,7 @@ type WebSTOMP struct {
 	Origins []string
 	// Binary makes all messages to clients binary. Otherwise only those are that cannot be text.
 	Binary bool
-	// HTTPAuth makes a login in the HTTP request (Basic) replace that in CONNECT.
+	// HTTPAuth makes a login in the HTTP request (Basic) replace that in CONNECT. A request without one names no user.
 	HTTPAuth bool
 	// ProxyProtocol is Config.ProxyProtocol for these listeners.
 	ProxyProtocol bool

@@ -4,6 +4,6 @@
 // access is in none of the files.
 //
 // With WARREN_RABBITMQ_PORT=P, they also start RabbitMQ 4.3 (test/peers, as root) on the ports P
-// to P+5, and check the recorded answers. With WARREN_RECORD=1 as well, they record them. The
+// to P+9, and check the recorded answers. With WARREN_RECORD=1 as well, they record them. The
 // files with LDAP need WARREN_TEST_LDAP, which test/peers/slapd-debian.sh prints.
 package restrictions

@@ -129,6 +129,9 @@ func (s *site) ask(at map[string]string) map[string]string {
 			}
 		}
 	}
+	if s.has("stomp.") {
+		s.askSTOMP(questions, at)
+	}
 	answers := map[string]string{}
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -156,11 +159,7 @@ func (s *site) prefix() string {
 
 // askTLS adds the questions about a listener with TLS, and returns a client that may connect.
 func (s *site) askTLS(questions map[string]func() string, name string, e endpoint) *tls.Config {
-	showing := func(client string) *tls.Config {
-		c := s.servers.Trusting()
-		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return s.clients[client], nil }
-		return c
-	}
+	showing := s.showing
 	usual := showing("app")
 	if handshake(e.with(usual)) == refused {
 		usual = showing("operator")
@@ -182,7 +181,7 @@ func (s *site) askTLS(questions map[string]func() string, name string, e endpoin
 		c.MaxVersion, c.CipherSuites = tls.VersionTLS12, []uint16{suite}
 		questions[name+", only "+tls.CipherSuiteName(suite)] = func() string { return handshake(e.with(c)) }
 	}
-	if s.has(map[string]string{"amqps": "ssl_options", "https": "management.ssl", "metrics-tls": "prometheus.ssl"}[name]+".reuse_sessions") ||
+	if s.has(map[string]string{"amqps": "ssl_options", "https": "management.ssl", "metrics-tls": "prometheus.ssl", "wss": "web_stomp.ssl"}[name]+".reuse_sessions") ||
 		name == "https" && s.has("ssl_opts.reuse_sessions") {
 		c := usual.Clone()
 		c.ClientSessionCache = tls.NewLRUClientSessionCache(1)

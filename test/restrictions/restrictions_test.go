@@ -54,7 +54,18 @@ func compareOn(t *testing.T, file string, port int) {
 	default:
 		compare(t, "RabbitMQ", s.ask(s.startRabbitMQ(t, port)), read(t, record))
 	}
-	compare(t, "WarrenMQ", s.ask(s.startWarren(t)), read(t, record))
+	compare(t, "WarrenMQ", s.ask(s.startWarren(t)), stricter(read(t, record)))
+}
+
+// stricter changes the answers where WarrenMQ refuses on purpose whom RabbitMQ lets in: it tries the default user's
+// password for nobody else, and with ssl_cert_login a client without a certificate has to log in.
+func stricter(answers map[string]string) map[string]string {
+	for _, question := range []string{"stomp, otto, no password", "stomps, otto, no password", "stomps, no login, no certificate"} {
+		if _, asked := answers[question]; asked {
+			answers[question] = refused
+		}
+	}
+	return answers
 }
 
 func compare(t *testing.T, who string, got, want map[string]string) {
@@ -152,7 +163,7 @@ func (s *site) has(text string) bool { return strings.Contains(s.conf, text) }
 // A line "## NAME" begins another file than rabbitmq.conf.
 func (s *site) writeConf(t *testing.T, dir string, port int) map[string]string {
 	text, at := strings.NewReplacer(append(s.fill, "{dir}", dir)...).Replace(s.conf), map[string]string{}
-	for i, name := range listeners() {
+	for i, name := range append(listeners(), stompListeners()...) {
 		text = strings.ReplaceAll(text, "{"+name+"}", strconv.Itoa(port+i))
 		at[name] = "127.0.0.1:" + strconv.Itoa(port+i)
 	}
@@ -175,6 +186,9 @@ func (s *site) startRabbitMQ(t *testing.T, port int) map[string]string {
 		if s.has("auth_" + backend + ".") {
 			plugins += ",rabbitmq_auth_backend_" + backend
 		}
+	}
+	if s.has("stomp.") {
+		plugins += ",rabbitmq_stomp,rabbitmq_web_stomp"
 	}
 	run := func(verb string, more ...string) {
 		cmd := exec.Command("../peers/rabbitmq-forky.sh", append([]string{verb, strconv.Itoa(port)}, more...)...)
@@ -214,6 +228,8 @@ func (s *site) startWarren(t *testing.T) map[string]string {
 	for address, serve := range map[string]func(net.Listener) error{
 		cmp.Or(c.Listen...): b.Serve, cmp.Or(c.TLS.Listen...): b.ServeTLS, c.Management: b.ServeManagement,
 		c.TLS.Management: b.ServeManagementTLS, c.Metrics: b.ServeMetrics, c.TLS.Metrics: b.ServeMetricsTLS,
+		cmp.Or(c.STOMP.Listen...): b.ServeSTOMP, cmp.Or(c.STOMP.TLSListen...): b.ServeSTOMPTLS,
+		cmp.Or(c.STOMP.WebListen...): b.ServeWebSTOMP, cmp.Or(c.STOMP.WebTLSListen...): b.ServeWebSTOMPTLS,
 	} {
 		if address == "" {
 			continue

@@ -29,8 +29,11 @@ func TestEveryHonouredRestrictionIsCompared(t *testing.T) {
 		`channel_max_per_node|consumer_max_per_channel|channel_tx_message_max|vhost_max|cluster_(queue|exchange)_limit|ranch_connection_max`,
 		// It is load_definitions by its old name. RabbitMQ 4.3.6 hangs at its start with it.
 		`management\.load_definitions`,
-		// The comparison asks no questions in STOMP.
-		`(web_)?stomp\..*`,
+		// STOMP: they admit nobody, or only bound sizes, times and numbers.
+		`stomp\.(default_(nack_requeue|topic_exchange)|hide_server_info|login_timeout|max_frame_size\w*)`,
+		`web_stomp\.(ws_frame|ws_opts\.(compress|max_frame_size)|hsts\.policy|max_connections)`,
+		// They say "none", or give an address in another way than the file does.
+		`stomp\.listeners\.(tcp|ssl)|web_stomp\.(allow_origins|port|(tcp|ssl)\.listener)`,
 	}, "|") + `)$`)
 	files, _ := filepath.Glob("../../../test/restrictions/testdata/*.conf")
 	var compared []string

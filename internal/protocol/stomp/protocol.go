@@ -37,7 +37,7 @@ type Config struct {
 	DefaultUser, DefaultPassword string
 	DefaultVHost                 string
 	TopicExchange                string // behind /topic
-	ImplicitConnect              bool   // a client may leave out CONNECT
+	ImplicitConnect              bool   // a client may leave out CONNECT, but not over WebSocket
 	NackDiscards                 bool   // NACK without the header requeue does not requeue
 	HTTPAuth                     bool   // the login of the request for a WebSocket replaces that of CONNECT
 	// MaxFrameBytes bounds frames, MaxLoginFrameBytes those before the login.
@@ -85,7 +85,7 @@ func (p *Protocol) readConnect(sc *server.Conn) (*frame, *failure) {
 		if bytes.IndexByte(buf, '\n') >= 0 || len(buf) > len("UNSUBSCRIBE\r") || len(buf) > 0 && (buf[0] < 'A' || buf[0] > 'Z') || bytes.HasPrefix(buf, []byte("AMQP")) {
 			switch command, _ := cutLine(buf); {
 			case string(command) == "CONNECT", string(command) == "STOMP":
-			case p.cfg.ImplicitConnect && handlerOf(command) != nil:
+			case p.cfg.ImplicitConnect && sc.Upgraded() == nil && handlerOf(command) != nil:
 				return &frame{}, nil
 			default:
 				sc.Logger().Info("connection refused: it does not begin with STOMP's CONNECT", "peer", sc.Peer(), "start", string(command[:min(len(command), 12)]))
@@ -198,9 +198,8 @@ func (p *Protocol) login(sc *server.Conn, f *frame) (who auth.Identity, mechanis
 	web, _ := sc.Upgraded().(*websocket.Conn)
 	foreign := web != nil && web.Foreign()
 	if web != nil && p.cfg.HTTPAuth && !foreign {
-		if n, pw, ok := web.BasicAuth(); ok {
-			name, password, named, hasPasscode = n, pw, true, true
-		}
+		name, password, named = web.BasicAuth() // as in RabbitMQ, that of CONNECT does not count even if there is none
+		hasPasscode = named
 	}
 	switch {
 	case foreign:
