@@ -104,6 +104,9 @@ func TestSTOMPReceiptsSurviveKill(t *testing.T) {
 	}
 	ctl(0, c.LocalAddr().String(), "list_stomp_connections")
 	ctl(0, "", "plugins", "enable", "rabbitmq_stomp")
+	ctl(0, "", "plugins", "is_enabled", "rabbitmq_stomp")
+	ctl(0, "[E*] rabbitmq_stomp\n", "plugins", "list")
+	ctl(1, "not enabled", "plugins", "is_enabled", "rabbitmq_web_stomp")
 	ctl(1, "WARREN_WEB_STOMP_LISTEN", "plugins", "enable", "rabbitmq_web_stomp")
 	ctl(1, "stays enabled", "plugins", "disable", "rabbitmq_stomp")
 	ctl(0, "", "stop_app")

@@ -123,6 +123,11 @@ func (c *call) listPlugins() error {
 		return c.usage("%q is not a regular expression: %v", c.arg(1), err)
 	}
 	names := slices.AppendSeq(definitions.BuiltInPlugins(), maps.Keys(definitions.UnneededPlugins()))
+	for name, p := range definitions.ProtocolPlugins() {
+		if pattern.MatchString(name) && c.listensFor(p) {
+			names = append(names, name)
+		}
+	}
 	slices.Sort(names)
 	for _, name := range names {
 		if !pattern.MatchString(name) {
