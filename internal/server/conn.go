@@ -86,6 +86,9 @@ type Conn struct {
 	writer    sync.WaitGroup
 	writeSeq  atomic.Uint64 // odd while a write is under way
 	readCount atomic.Uint64
+	// For an Outliver: unprobed is set while it is blocked and gets no pings that it has not asked for,
+	// unreachable once a write has failed.
+	unprobed, unreachable atomic.Bool
 }
 
 func newConn(s *Server, socket net.Conn, t Transport, p Protocol) *Conn {
@@ -263,14 +266,26 @@ func (c *Conn) WillBlock() {
 func (c *Conn) awaitUnblocked() bool {
 	gone, stop := watchHangUp(c.socket, c.heartbeat.patience)
 	defer stop()
+	// A ping to a closed socket makes the client's system drop what it has not sent yet.
+	outliver, outlives := c.handler.(Outliver)
+	c.unprobed.Store(outlives && !outliver.Holds())
+	defer c.unprobed.Store(false)
 	looks := 0
 	if c.session.AwaitUnblocked(c.handler.Blocked, func() bool {
-		if looks++; looks%probeLooks == 0 {
+		if looks++; looks%probeLooks == 0 && !c.unprobed.Load() {
 			c.session.Out.Send(c.heartbeat.ping)
 		}
-		return gone()
+		return gone() || c.unreachable.Load()
 	}) {
 		return true
+	}
+	if outlives && c.asked.Load() == nil {
+		outliver.Gone()
+		c.unprobed.Store(true)
+		c.srv.logger.Info("the client is gone while blocked: what it has sent waits for the end of the alarm", "peer", c.peer)
+		if c.session.AwaitUnblocked(c.handler.Blocked, func() bool { return false }) {
+			return true
+		}
 	}
 	if e := c.asked.Swap(nil); e != nil && !c.closing {
 		c.handler.Shutdown(e) // what it wanted to publish is dropped
@@ -357,6 +372,9 @@ func (c *Conn) writeLoop() {
 		}
 		if err != nil {
 			body.Release()
+			if body == nil && c.readOn() { // with a body, the error may be the disk's
+				return
+			}
 			o.Close()
 			c.socket.Close() // the reader notices
 			c.session.WakeBlocked()
@@ -366,6 +384,17 @@ func (c *Conn) writeLoop() {
 			c.session.Refill(nil)
 		}
 	}
+}
+
+// readOn is called after a failed write. For an Outliver it drops all output and reports true: the socket has to stay
+// open, because it may have input. The reader finds the end of the connection behind that.
+func (c *Conn) readOn() bool {
+	if _, outlives := c.handler.(Outliver); !outlives {
+		return false
+	}
+	c.unreachable.Store(true)
+	c.session.Out.Close()
+	return true
 }
 
 // countingWriter writes to the socket. Only the writer uses it. It shows the heartbeat that a

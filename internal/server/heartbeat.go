@@ -79,7 +79,7 @@ func (p *heartbeat) stop() {
 func (p *heartbeat) beat(c *Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.stopped {
+	if p.stopped || c.unreachable.Load() {
 		return
 	}
 	reads, writes := c.readCount.Load(), c.writeSeq.Load()
@@ -103,7 +103,7 @@ func (p *heartbeat) beat(c *Conn) {
 	case p.stuck >= p.patience:
 		c.srv.logger.Info("closing the connection: the client does not read", "peer", c.peer)
 		c.socket.Close()
-	case !writing && (held || p.send > 0 && p.idle+p.tick > p.send):
+	case !writing && (held && !c.unprobed.Load() || p.send > 0 && p.idle+p.tick > p.send):
 		c.session.Out.Send(p.ping)
 		p.idle = 0
 	}

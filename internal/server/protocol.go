@@ -31,6 +31,15 @@ type Handler interface {
 	Shutdown(why *amqp.Error)
 }
 
+// Outliver is a Handler whose clients may send and leave without waiting for an answer. Its input is handled to the
+// end although the client has gone: neither a failed write nor an alarm ends the connection before that.
+type Outliver interface {
+	// Holds reports whether the connection may have something that others need, such as unacked messages.
+	Holds() bool
+	// Gone is called when the client has left while an alarm holds the reader. It gives up all such things.
+	Gone()
+}
+
 // ErrBlocked is what Handle returns if the next frame belongs to a publish while Session.PublishersBlocked.
 // Handle is called again when the alarm is over.
 var ErrBlocked = errors.New("server: a publish waits for an alarm")

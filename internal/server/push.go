@@ -12,7 +12,7 @@ func (c *Conn) pusher() func([]byte) int {
 	}
 	return func(b []byte) int {
 		n, err := write(b)
-		if err != nil && c.giveUp != nil {
+		if err != nil && c.giveUp != nil && !c.readOn() {
 			_ = c.socket.Close()
 		}
 		if n > 0 {

@@ -2,6 +2,7 @@ package stomp
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"github.com/warrenmq/warren/internal/core/amqp"
@@ -20,7 +21,7 @@ const (
 	closeWait = 2 * time.Second
 )
 
-// conn is a client that has logged in. It implements server.Handler and delivery.Owner.
+// conn is a client that has logged in. It implements server.Handler, server.Outliver and delivery.Owner.
 type conn struct {
 	*Protocol
 	socket      *server.Conn
@@ -30,6 +31,8 @@ type conn struct {
 	in          parser
 	replies     replies
 	ending      bool // the last frame waits for earlier answers, or has been sent; input is dropped
+	holds       bool // it has subscribed, or declared an exclusive queue
+	gone        bool // see Gone
 
 	published uint64       // the number of the latest publish
 	buffers   *sendBuffers // nil between reads
@@ -96,6 +99,7 @@ func (c *conn) Handle(buf []byte) (used, need int, err error) {
 func (c *conn) handle(f *frame) {
 	var err *failure
 	switch do := handlerOf(f.command); {
+	case c.gone && slices.Contains([]string{"SUBSCRIBE", "ACK", "NACK"}, string(f.command)):
 	case do != nil:
 		err = do(c, f)
 	case string(f.command) == "CONNECT", string(f.command) == "STOMP":
@@ -178,6 +182,24 @@ func (c *conn) Detach() (heldBytes int64) {
 
 // Blocked implements server.Handler. STOMP has no way to tell the client.
 func (*conn) Blocked(string) {}
+
+// Holds implements server.Outliver.
+func (c *conn) Holds() bool { return c.holds }
+
+// Gone implements server.Outliver. The client's messages return to their queues, so the ACKs that are still to be
+// read or committed no longer count. They must not fail either, which would drop the SENDs behind them.
+func (c *conn) Gone() {
+	for tag := range c.subscriptions {
+		c.group.Cancel(tag)
+	}
+	clear(c.subscriptions)
+	for _, tx := range c.transactions {
+		tx.settlements = nil
+	}
+	c.group.Recover()
+	c.session.DeleteExclusive()
+	c.gone, c.holds, c.ended = true, false, nil
+}
 
 // Shutdown implements server.Handler.
 func (c *conn) Shutdown(why *amqp.Error) { c.close(fromEngine(why).appendFrame(nil)) }

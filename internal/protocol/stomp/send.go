@@ -137,7 +137,7 @@ func (c *conn) declareShared(q topology.DeclareQueue) *failure {
 	if c.declared == nil || len(c.declared) >= maxDeclared {
 		c.declared = make(map[string]topology.DeclareQueue)
 	}
-	c.declared[q.Name] = q
+	c.declared[q.Name], c.holds = q, c.holds || q.Exclusive
 	return nil
 }
 

@@ -192,6 +192,7 @@ func streamOffset(text string) any {
 }
 
 func (c *conn) consume(s *subscription, prefetch uint16, o delivery.Options) *failure {
+	c.holds = true
 	q, err := c.session.FindQueue(s.queue)
 	if err != nil {
 		return fromEngine(err)
