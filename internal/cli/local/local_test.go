@@ -36,7 +36,7 @@ func answer(t *testing.T, p Places, port int, name string) net.Listener {
 		_, password, _ := r.BasicAuth()
 		fmt.Fprint(w, name, " ", r.URL.EscapedPath(), password)
 	})}
-	go s.Serve(l)
+	go func() { _ = s.Serve(l) }()
 	t.Cleanup(func() { s.Close() })
 	return l
 }
