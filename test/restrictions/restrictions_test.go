@@ -213,6 +213,7 @@ func (s *site) startWarren(t *testing.T) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	c.Limits.HandshakeTimeout = patience // hundreds of handshakes run at once, and one that is cut looks like a refusal
 	b, err := broker.Open(c.Broker(nil, ""))
 	if err != nil {
 		t.Fatal(err)
