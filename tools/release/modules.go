@@ -136,6 +136,8 @@ func licenceName(text []byte) string {
 		return "Apache-2.0"
 	case has("Permission is hereby granted, free of charge, to any person obtaining a copy"):
 		return "MIT"
+	case has("distribute this software for any purpose with or without fee is hereby granted, provided that the above copyright notice"):
+		return "ISC"
 	case has("Redistribution and use in source and binary forms") && (has("Neither the name") || has("may not be used to endorse") || has("may be used to endorse")):
 		return "BSD-3-Clause"
 	case has("Redistribution and use in source and binary forms"):
