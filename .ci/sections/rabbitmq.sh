@@ -16,6 +16,8 @@ moves_at() {
   WARREN_TEST_AMQP_URL=$(peer "$1")
   WARREN_TEST_API_URL=http://127.0.0.1:$(($(peer_port "$1") + 15000))
   say 'the table of moves'
+  # RabbitMQ offers a dead letter to a full queue again after once or twice this time. Its default makes a test wait six minutes.
+  test/peers/"$1".sh ctl "$(peer_port "$1")" eval 'application:set_env(rabbit, dead_letter_worker_publisher_confirm_timeout, 20000).'
   WARREN_MOVES_BINARY=$warren CGO_ENABLED=0 go test -count=1 ./test/moves ./internal/client/mover
   say "a Celery application is moved with the guide's commands"
   WARREN_BINARY=$warren WARREN_PYTHON=$(python) test/switch/run.sh

@@ -9,5 +9,7 @@
 //	WARREN_TEST_EFFORT=2 go test ./test/moves   every mover with every obstacle; sources and sizes take turns
 //	WARREN_MOVES=all go test ./test/moves       all combinations
 //
-// With WARREN_TEST_AMQP_URL and WARREN_TEST_API_URL the source is that RabbitMQ. WARREN_MOVES_BINARY names another build.
+// With WARREN_TEST_AMQP_URL and WARREN_TEST_API_URL the source is that RabbitMQ. Its
+// dead_letter_worker_publisher_confirm_timeout has to be under two minutes, as in .ci/sections/rabbitmq.sh.
+// WARREN_MOVES_BINARY names another build.
 package moves
