@@ -1,6 +1,7 @@
 package guarantees
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/warrenmq/warren/internal/testkit/toolkittest"
@@ -16,6 +17,11 @@ func (p *peer) streamIsReadInOrder(t *testing.T) {
 	publishAll(t, pub, p.size)
 	if err := pub.Close(within(t, patience)); err != nil {
 		t.Fatal(err)
+	}
+	if p.script != "" && strings.HasPrefix(c.Health().Server, "RabbitMQ") { // for the reason, see declare
+		if _, err := p.tell(0, "written", "rabbit_stream_coordinator"); err != nil {
+			t.Fatal(err)
+		}
 	}
 	want, cuts := 0, 0
 	for m, err := range reliable.ReadStream[order](within(t, patience), c, audit, reliable.UntilOffset(int64(p.size))) {

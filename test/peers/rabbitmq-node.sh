@@ -127,11 +127,12 @@ stop_cluster() {
 leader() { ctl list_queues name leader | awk -v queue="$1" '$1 == queue { sub(/^peer/, "", $2); sub(/@.*/, "", $2); print $2 }'; }
 
 # written waits until node $port has written down that it has these quorum queues, which takes it a second. Killed before,
-# it starts them anew, without their messages. In its file, the m of the next value follows a name.
+# it starts them anew, without their messages. In its file, the m of the next value follows a name. The same holds for
+# rabbit_stream_coordinator, which starts with the first stream, and without which no stream comes back.
 written() {
   local queue end=$((SECONDS + 60))
   for queue; do
-    until grep -aqF "${queue}m" "$(node_dir "$port")/mnesia/peer$port@localhost/quorum/peer$port@localhost/names.dets"; do
+    until grep -aqF "${queue}m" "$(node_dir "$port")/mnesia/peer$port@localhost/"*"/peer$port@localhost/names.dets"; do
       [ "$SECONDS" -lt "$end" ] || { echo "node $port has no member of queue $queue" >&2; exit 1; }
       sleep 0.05
     done
