@@ -128,7 +128,7 @@ leader() { ctl list_queues name leader | awk -v queue="$1" '$1 == queue { sub(/^
 
 # written waits until node $port has written down that it has these quorum queues, which takes it a second. Killed before,
 # it starts them anew, without their messages. In its file, the m of the next value follows a name. The same holds for
-# rabbit_stream_coordinator, which starts with the first stream, and without which no stream comes back.
+# rabbit_stream_coordinator, which starts with the first stream. Without it, no stream comes back after a kill.
 written() {
   local queue end=$((SECONDS + 60))
   for queue; do
