@@ -24,7 +24,14 @@ func TestLedger(t *testing.T) {
 	first, seeds := number(t, firstVariable, 1), number(t, seedsVariable, effort.Of(t, 10, 30))
 	old := oldDirectory(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // each broker allocates its buffers anew
-	for seed := first; seed < first+seeds; seed++ {
+	var list []int
+	for i := range seeds {
+		list = append(list, first+i)
+	}
+	if os.Getenv(firstVariable) == "" {
+		list = append(list, 4493) // a queue expires while its last message is being parked
+	}
+	for _, seed := range list {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			// The bubble's time runs on for ever if the broker hangs, because it has timers. So this one is outside.
 			hangs := time.AfterFunc(5*time.Minute, func() {

@@ -116,7 +116,7 @@ func (q consumed) emptied(w *Worker) bool {
 		return true
 	}
 	if q.m.MovingCount() > 0 {
-		q.m.ExpireAt(w.now + queue.Time(time.Second)) // another goroutine moves them
+		q.m.ExpireAt(w.now + movedSoon)
 		w.applyOutput(q.Queue)
 	} else { // they are in pages that could not be read
 		q.m.SeekLost()
@@ -124,6 +124,10 @@ func (q consumed) emptied(w *Worker) bool {
 	}
 	return false
 }
+
+// movedSoon is how long an expired queue waits for its last messages, which another goroutine is parking. It is short,
+// because this is common: the next timer fires while the one before waits for the disk.
+const movedSoon = queue.Time(10 * time.Millisecond)
 
 // readAgain is how long an expired queue waits before it tries again to read its last messages.
 const readAgain = queue.Time(10 * time.Minute)
